@@ -21,7 +21,7 @@
 //! # Modules
 //!
 //! - `attempt` conducts one audit. It runs the search for each of the job's `variants`, and `repetition` runs
-//!   it again on the data of first runs.
+//!   it again on the data of earlier runs.
 //! - `search` chooses the runs, and gets them from a `runner`: real servers, or a `recording`.
 //! - `execution` runs instances on the `servers`, which hold the data and the requests, and leaves a `record`
 //!   of each run.
@@ -48,6 +48,7 @@ mod servers;
 mod variants;
 
 use std::sync::atomic::Ordering;
+use std::time::Instant;
 
 use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::internal::job::{Access, Job, JobAudit, Obstacle, Schedule};
@@ -117,8 +118,9 @@ impl<'a> JobAuditor<'a> {
     /// only that.
     fn run_guarded(&mut self, only: Option<Schedule>, operator: &Operator<'_>) -> Result<JobAudit, Error> {
         let untested = JobAudit::untested(self.job, only);
+        let deadline = self.job.budget.and_then(|budget| Instant::now().checked_add(budget));
         while self.guard.obstacle().is_none() {
-            let result = self.attempt(untested.clone(), operator);
+            let result = self.attempt(untested.clone(), operator, deadline);
             let is_stopped = || operator.stop.load(Ordering::Relaxed);
             match (result, self.guard.questions().first()) {
                 // The verdict has been announced, and nothing in the search for a fix changes it.
@@ -146,10 +148,17 @@ impl<'a> JobAuditor<'a> {
     }
 
     /// Starts new servers, reaches a verdict on them, and after a failure tries fixes.
-    fn attempt(&mut self, audit: JobAudit, operator: &Operator<'_>) -> Result<JobAudit, Error> {
+    fn attempt(
+        &mut self,
+        audit: JobAudit,
+        operator: &Operator<'_>,
+        deadline: Option<Instant>,
+    ) -> Result<JobAudit, Error> {
         let guard = &self.guard;
         let variants = &variants_of(self.job, audit.only);
-        let testbed = Testbed::start(&variants[0].job, &self.schemas, guard, operator, &mut self.secrets)?;
+        let mut testbed =
+            Testbed::start(&variants[0].job, &self.schemas, guard, operator, &mut self.secrets)?;
+        testbed.deadline = deadline;
         let mut attempt = Attempt { testbed, variants };
         let (mut audit, search_results) = attempt.judge(&audit)?;
         // Each further run could repeat an effect at an address that the user has not agreed to.

@@ -64,6 +64,9 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
         only: _,
         requests: _,
         interrupted: _,
+        is_out_of_budget: _,
+        untried: _,
+        has_deadlock: _,
         unwatched: _,
     } = audit;
     secrets.keep_readable([compared.as_slice(), excluded].concat());

@@ -30,6 +30,7 @@ pub(crate) use node::Port;
 pub(crate) use postgres::psql;
 use system::System;
 pub(crate) use system::secret;
+pub(crate) use template::Template;
 
 /// Running servers, with a proxy on every link. Dropping it kills them and removes their data.
 ///
@@ -45,22 +46,27 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Starts the servers and waits until they can serve requests and fail over.
     pub(crate) fn start(config: &Config) -> Result<Self> {
+        Self::start_with(config, None)
+    }
+
+    /// Starts the servers with the files of [`Cluster::snapshot`], or with new ones.
+    pub(crate) fn start_with(config: &Config, files: Option<&Template>) -> Result<Self> {
         os::raise_file_limit();
         if config.clock_steps {
             config.kind.check(Fault::ClockStep)?;
         }
         // Another program can take a port before the server binds it.
         for _ in 0..3 {
-            match Self::start_once(config) {
+            match Self::start_once(config, files) {
                 Err(Error::Failed { tail, .. })
                     if tail.iter().any(|line| line.contains("already in use")) => {}
                 result => return result,
             }
         }
-        Self::start_once(config)
+        Self::start_once(config, files)
     }
 
-    fn start_once(config: &Config) -> Result<Self> {
+    fn start_once(config: &Config, files: Option<&Template>) -> Result<Self> {
         let mut cluster = Self {
             config: config.clone(),
             system: system::find(config.kind)?,
@@ -73,7 +79,10 @@ impl Cluster {
             cluster.add_client(client).context("start a proxy")?;
         }
         for node in &cluster.nodes {
-            cluster.system.initialise(&cluster, node)?;
+            match files {
+                Some(files) => files.install(node)?,
+                None => cluster.system.initialise(&cluster, node)?,
+            }
             cluster.restart(node.index)?;
         }
         cluster.wait_until_joined()?;
@@ -206,6 +215,14 @@ impl Cluster {
         node.replace_process(Some(process));
         self.network.attach(node.index);
         Ok(())
+    }
+
+    /// Returns the files of a database, from which another server recovers the same committed data.
+    pub(crate) fn snapshot(&self) -> Result<Template> {
+        self.pause(0);
+        let files = Template::of(&self.nodes[0]);
+        self.resume(0);
+        files
     }
 
     /// Stops all processes of a node with SIGSTOP.

@@ -16,6 +16,7 @@ use quick_junit::SerializeError;
 
 use crate::audit::{CheckOutcome, one_line};
 use crate::document::{Block, CheckRow, Problem, TestStatus, TestSuite};
+use crate::numbers::counted;
 use crate::page::parts::{Headline, document};
 use crate::render;
 use crate::signal::Label;
@@ -232,6 +233,8 @@ impl JobCard<'_> {
             (true, false) => "A is the job, and B the rival.",
             (true, true) => "A is the rival, and B the job.",
         };
+        let earlier_runs = u64::from(finding.schedule.earlier_runs);
+        let after_runs = format!("They start from the data of {}.", counted(earlier_runs, "earlier run"));
         let remarks = [
             Some(cast),
             (self.audit.variety == Variety::Both).then_some(match finding.schedule.is_equal {
@@ -245,6 +248,7 @@ impl JobCard<'_> {
                 ([true, false], false) | ([false, true], true) => Some("A has already run once."),
                 _ => Some("B has already run once."),
             },
+            (earlier_runs > 0).then_some(&after_runs),
             finding.schedule.is_later_run.then_some("Both find the data of an earlier run of B."),
             finding.skips_time.then_some("The audit skips the time of the pause."),
         ];

@@ -32,7 +32,7 @@ pub mod comparison {
 pub mod job {
     pub use crate::definition::address::AddressPattern;
     pub use crate::definition::job::{
-        CannedResponse, Condition, Job, Preparation, Schedule, Setting, Trigger, fill_placeholders,
+        CannedResponse, Condition, Job, Preparation, Schedule, Setting, Switches, Trigger, fill_placeholders,
     };
     pub use crate::file::job::arguments;
     pub use crate::verdict::contact::{Access, Actor, Contact};

@@ -32,7 +32,7 @@ pub(super) struct Arguments {
     /// The lease to request. A longer one tolerates a busier machine [default: 1s, or 2s on etcd and ZooKeeper]
     #[arg(long, value_name = "DURATION", value_parser = values::ttl)]
     lease: Option<i64>,
-    /// Number of experiments at once [default: 2 to 6 per thread, on at most 4 threads]
+    /// Number of experiments at once [default: 2 to 6 per thread, on at most 4 threads; for a job, 2 to 4 in all]
     #[arg(long, value_name = "N", value_parser = value_parser!(u8).range(1..=64))]
     parallel: Option<u8>,
     /// Accept a failure of this check, so that it does not affect the exit code; repeatable or comma-separated

@@ -12,11 +12,11 @@ use super::execution::testbed::Testbed;
 use super::fix::FixSearch;
 use super::fix::candidates::candidates_for;
 use super::record::exchange::Server;
-use super::recording::{RECORD_TO, Recording};
-use super::repetition::{audit_after_first_runs, audit_second_runs};
-use super::search::{Scope, SearchResult, run_search};
+use super::recording::RECORD_TO;
+use super::repetition::{audit_after_runs, audit_later_runs};
+use super::search::{Scope, SearchResult};
 use super::servers::handshake::{Handshakes, UnsupportedFeature};
-use super::variants::{Variant, audit_variants, effective};
+use super::variants::{Variant, audit_variants, effective, search_on};
 use crate::process::lock;
 use crate::{Error, ProcessError};
 
@@ -62,40 +62,50 @@ impl Attempt<'_> {
 
     /// Prepares the data and fills in the audit. An interrupted audit keeps the results that it has.
     fn search(&mut self, mut audit: JobAudit) -> Judged {
-        self.testbed.prepare()?;
-        let result = self.run_search(&mut audit);
-        audit.interrupted = matches!(result, Err(Error::Interrupted));
-        let search_results = if audit.interrupted { Vec::new() } else { result? };
+        let result = self.testbed.prepare().and_then(|()| self.run_search(&mut audit));
+        let is_cut_short = matches!(result, Err(Error::Interrupted));
+        audit.is_out_of_budget = is_cut_short && self.testbed.is_out_of_budget();
+        audit.interrupted = is_cut_short && !audit.is_out_of_budget;
+        if is_cut_short {
+            let has_plan =
+                !audit.untried.is_empty() || audit.results.iter().any(|result| result.schedules > 0);
+            audit
+                .untried
+                .push(if has_plan { "the races of any later stage" } else { "all schedules" }.to_owned());
+        }
+        let search_results = if is_cut_short { Vec::new() } else { result? };
+
         let contacted = self.testbed.servers.gate.log().contacted.clone();
         audit.servers = self.testbed.servers.versions(&contacted);
         Ok((audit, search_results))
     }
 
-    /// Tests each variant on the prepared data, and then the second runs of two different instances.
+    /// Tests each variant on the prepared data, and then on that of earlier runs.
     fn run_search(&mut self, audit: &mut JobAudit) -> Result<Vec<SearchResult>, Error> {
-        let progress = self.testbed.operator.progress;
-        let search = |testbed: &mut Testbed<'_>, audit: &mut JobAudit| match std::env::var_os(RECORD_TO) {
-            // Without pruning, so that a test can show that pruning changes no verdict.
-            Some(path) => {
-                let mut recording = Recording::of(testbed);
-                let search_result = run_search(&mut recording, audit, Scope::Exhaustive, progress)?;
-                recording.save(path.as_ref()).map(|()| search_result)
-            }
-            None => run_search(testbed, audit, Scope::Pruned, progress),
-        };
-        let first = &effective(self.variants, &self.testbed)[0];
-        // The user's `--schedule` is one that needs the data of first runs.
-        if let Some(schedule) = audit.only.filter(|schedule| schedule.has_run.contains(&true)) {
-            return audit_after_first_runs(schedule.has_run, &mut self.testbed, first, audit);
+        let variants = effective(self.variants, &self.testbed);
+        // The user's `--schedule` is one that needs the data of earlier runs.
+        if let Some(schedule) =
+            audit.only.filter(|schedule| schedule.has_run.contains(&true) || schedule.earlier_runs > 0)
+        {
+            return audit_after_runs(schedule, Scope::Pruned, &mut self.testbed, &variants[0], audit);
         }
-        let search_results = audit_variants(&mut self.testbed, self.variants, audit, search)?;
-        let is_decided = audit.only.is_some() || audit.obstacle.is_some() || audit.failure().is_some();
-        if is_decided || !first.job.has_rival() {
+
+        // A recording is not pruned, so that a test can show that pruning changes no verdict.
+        let scope = if std::env::var_os(RECORD_TO).is_some() { Scope::Exhaustive } else { Scope::Pruned };
+        let search_results = audit_variants(&mut self.testbed, self.variants, audit, |testbed, audit| {
+            search_on(testbed, audit, scope, "racing")
+        })?;
+        if audit.only.is_some() || audit.obstacle.is_some() || audit.failure().is_some() {
             return Ok(search_results);
         }
-        let search_results = audit_second_runs(&mut self.testbed, first, audit)?;
+
+        let Some((variant, search_results)) =
+            audit_later_runs(&mut self.testbed, variants, &search_results, audit)?
+        else {
+            return Ok(Vec::new());
+        };
         // Fixes are tried on the data on which the job has failed.
-        self.variants = std::slice::from_ref(first);
+        self.variants = std::slice::from_ref(variant);
         Ok(search_results)
     }
 

@@ -30,17 +30,17 @@
 //!    orders.
 //! 4. `verdict` compares the trial with each. It uses `difference` to state the differences, `rules` and
 //!    `arithmetic` to recognise harmless ones, and `work_split` to tell shared work from repeated work.
-//! 5. `batch` and `overwrite` cover two cases that this comparison would get wrong.
+//! 5. `links` and `overwrite` find damage that the masks would hide.
 //!
 //! The search also uses `crash`, `expiry`, `footprint` and `time_limit` to plan and assess its trials.
 
 pub(crate) mod arithmetic;
-pub(crate) mod batch;
 pub(crate) mod crash;
 pub(crate) mod difference;
 pub(crate) mod expiry;
 pub(crate) mod footprint;
 pub(crate) mod hold;
+pub(crate) mod links;
 pub(crate) mod noise;
 pub(crate) mod normaliser;
 pub(crate) mod overwrite;
@@ -58,7 +58,6 @@ use std::collections::BTreeSet;
 
 use fencepost_scenarios::internal::job::{Condition, Job, Schedule};
 
-use self::batch::as_split_batch;
 use self::overwrite::masked_overwrite;
 use self::participation::{Participation, TrialInstance};
 use self::profile::Profile;
@@ -250,16 +249,6 @@ fn compare(
         comparisons.push(comparison);
     }
     let verdict = classifier.classify(&comparisons, serial_runs);
-    // No order of whole runs has this data, but the rival may have run between two items of a batch.
-    let may_be_batch = job.has_rival()
-        && schedule.condition == Condition::Order
-        && [A, B].into_iter().all(|instance| trial.record.has_succeeded(instance))
-        && comparisons.iter().all(|comparison| !comparison.is_equal);
-    if may_be_batch
-        && let Some(split) = as_split_batch(&trial.record, &earlier, &profile.normaliser, serial_runs)?
-    {
-        return Ok(split);
-    }
     // `SkippedWork` is about an instance that reported success. A has failed here, so its end does not
     // account for that.
     let is_left_to_kill = schedule.condition == Condition::Session

@@ -20,7 +20,7 @@
 //!
 //! # Modules
 //!
-//! - `testbed` owns the servers and the services, and prepares and resets the data.
+//! - `testbed` owns the servers and the services, and prepares and resets the data. `parallel` adds copies of it.
 //! - `trial` carries out a schedule, as above, and `serial` runs instances one after the other.
 //! - `run` provides the steps of both. It uses `watch` to tell that an instance is blocked, and `idle` to
 //!   tell that a worker has finished.
@@ -31,9 +31,10 @@ mod check;
 pub(crate) mod client;
 mod idle;
 mod instance;
+mod parallel;
 pub(crate) mod placeholder;
 mod run;
-mod serial;
+pub(crate) mod serial;
 pub(crate) mod testbed;
 mod trial;
 mod watch;

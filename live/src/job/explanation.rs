@@ -42,9 +42,12 @@ use self::tally::Outcome;
 use self::timeline::timeline_of;
 use self::wording::explain_ambiguity;
 use super::comparison::crash::Crash;
+use super::comparison::hold::Hold;
+use super::comparison::participation::writes;
 use super::comparison::profile::Profile;
 use super::comparison::verdict::{Ambiguity, Verdict};
-use super::record::{A, Fault, Participant, Record, Trial};
+use super::record::state::Row;
+use super::record::{A, B, Fault, Participant, Record, Trial};
 use super::runner::Experiment;
 
 /// Returns the outcome of a trial, given its verdict. A failure has a full finding, and an inconclusive
@@ -82,7 +85,16 @@ pub(crate) fn outcome_of(
             "The data was wrong, but the run took so long that the lease may have expired.".to_owned(),
             None,
         ),
-        Verdict::Violation(differences) => failed(finding(differences)),
+        Verdict::Violation(differences) => failed(match stuck_lock(record, profile, schedule) {
+            // The missing work is only the consequence.
+            Some(name) => {
+                let message = format!(
+                    "The lock ({name}) is left without an expiry, so later runs are refused for ever."
+                );
+                Finding { harm: Harm::Stuck, message, ..finding(differences) }
+            }
+            None => finding(differences),
+        }),
         Verdict::CheckFailed(differences) => {
             let message = record.state.failed_check.clone().unwrap_or_default();
             failed(Finding { harm: Harm::FailedCheck, message, ..finding(differences) })
@@ -98,6 +110,26 @@ pub(crate) fn outcome_of(
             Outcome::Inconclusive(reason, Some(Box::new(as_uncertain(finding, mistake))))
         }
     }
+}
+
+/// Returns the name of a lock that A has left behind without any lifetime or time, and that has kept B out.
+fn stuck_lock<'p>(record: &Record, profile: &'p Profile, schedule: Schedule) -> Option<&'p String> {
+    let state = &record.state;
+    let remains = |lock: &&Hold| {
+        let Some(taken) = lock.row.as_ref().filter(|_| !lock.stores_time) else { return false };
+        let is_lock = |row: &&Row| match row.place.server.is_database() {
+            true => (&row.place, &row.key) == (&taken.place, &taken.key),
+            false => row.place.generalised() == taken.place.generalised(),
+        };
+        state
+            .rows
+            .added()
+            .filter(is_lock)
+            .any(|row| row.lifetime_names().all(|name| !state.lifetimes.contains_key(&name)))
+    };
+    // B never got as far as its work, although A had ended.
+    let is_shut_out = schedule.condition.is_caution() && writes(&record.of(B), profile).is_empty();
+    profile.trace(schedule).locks().find(remains).filter(|_| is_shut_out).map(|lock| &lock.name)
 }
 
 /// Returns a finding that names no anomaly, because its run may be correct.

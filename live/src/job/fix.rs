@@ -31,9 +31,9 @@ use self::candidates::Candidate;
 use super::execution::testbed::Testbed;
 use super::record::patch::Patch;
 use super::record::serial::{Order, SerialRun};
-use super::search::{Scope, SearchResult, run_search};
+use super::search::{Scope, SearchResult};
 use super::servers::relay::Relays;
-use super::variants::{Variant, audit_variants};
+use super::variants::{Variant, audit_variants, search_on};
 use crate::Error;
 
 /// The time into the search after which no alternative to a working fix is started. Each takes about as long
@@ -73,13 +73,15 @@ impl FixSearch<'_, '_> {
         let started = Instant::now();
         let mut fixes: Vec<Fix> = Vec::new();
         let mut fallbacks = Vec::new();
-        for candidate in candidates {
+        let count = candidates.len();
+        for (candidate, number) in candidates.into_iter().zip(1..) {
             let is_solved = fixes.iter().any(|fix| fix.status == FixStatus::Works);
             if is_solved && (started.elapsed() > ALTERNATIVES_WITHIN || self.testbed.is_stopped()) {
                 break;
             }
-            let Assessment { status, evidence, has_errors } =
-                self.attempt(job, &candidate).unwrap_or_else(|error| {
+            let Assessment { status, evidence, has_errors } = self
+                .attempt(job, &candidate, &format!("trying fix {number} of up to {count}"))
+                .unwrap_or_else(|error| {
                     let cause = error.to_string().lines().next().unwrap_or_default().to_owned();
                     match error {
                         Error::Interrupted => assessed(FixStatus::Untested, "The search was stopped."),
@@ -107,11 +109,11 @@ impl FixSearch<'_, '_> {
     /// The audit stops at the first variant that fails, but a fix must keep the serial runs of each.
     fn calibrate_other_variants(&mut self, job: &Job) {
         let others = &self.variants[self.search_results.len()..];
-        let progress = self.testbed.operator.progress;
+
         if self.testbed.has_distinct_instances() && !others.is_empty() {
             let search_results =
                 audit_variants(self.testbed, others, &mut JobAudit::untested(job, None), |testbed, audit| {
-                    run_search(testbed, audit, Scope::SerialOnly, progress)
+                    search_on(testbed, audit, Scope::SerialOnly, "running the job alone")
                 });
             // If those runs fail, `attempt` has nothing to compare with, and reports a fix as untested.
             self.search_results.extend(search_results.unwrap_or_default());
@@ -123,6 +125,7 @@ impl FixSearch<'_, '_> {
         &mut self,
         job: &Job,
         Candidate { patch, has_key, .. }: &Candidate,
+        stage: &str,
     ) -> Result<Assessment, Error> {
         if self.testbed.is_stopped() {
             return Err(Error::Interrupted);
@@ -138,11 +141,11 @@ impl FixSearch<'_, '_> {
             .flat_map(|search_result| &search_result.profile.traces)
             .any(|trace| trace.locks().next().is_some());
         let skipped_wait = (!has_lock && self.condition != Condition::Wait).then_some(Condition::Wait);
-        let scope = Scope::Decisive([skipped_session, skipped_wait]);
+        let scope = Scope::Fix([skipped_session, skipped_wait]);
         let mut audit = JobAudit::untested(job, None);
-        let progress = self.testbed.operator.progress;
+
         let search_results = audit_variants(self.testbed, self.variants, &mut audit, |testbed, audit| {
-            run_search(testbed, audit, scope, progress)
+            search_on(testbed, audit, scope, stage)
         })?;
         if let Some(message) = self.testbed.relays.as_ref().and_then(Relays::error) {
             return Err(Error::Refused(message));

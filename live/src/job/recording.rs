@@ -92,6 +92,12 @@ impl Runner for Recording<'_> {
         })
     }
 
+    fn expect(&mut self, profile: &Profile, experiments: Vec<Experiment>) {
+        if let Some(source) = &mut self.source {
+            source.expect(profile, experiments);
+        }
+    }
+
     fn server_info(&mut self) -> Result<ServerInfo, Abort> {
         self.result("surroundings".to_owned(), |runner| runner.server_info())
     }

@@ -1,138 +1,193 @@
-//! Audits two programs again after their first runs, if their second runs do something else.
+//! Audits a job again on the data that earlier runs leave, where those lead to another race.
 //!
-//! For example, two customers may share no data on their first, free call, and race for one balance on the
-//! next. An audit that starts from the prepared data sees only the free calls, and passes.
-//!
-//! After such an audit, [`audit_second_runs`] runs both programs twice in turn, and compares each second run
-//! with its first. If one does more, the first runs join the prepared data and the search is repeated, up to
-//! three times: after the job, after both, and after the rival.
+//! Once the prepared data has passed, [`audit_later_runs`] repeats the job serially, in turn with its rival if it has
+//! one. Two things in that series start a further search: a second run that does more than the first
+//! (`second_runs`), and a run at which the behaviour changes, as at a quota (`boundary`). The runs before it then
+//! join the prepared data.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod boundary;
+mod second_runs;
+
+use std::collections::BTreeSet;
 use std::slice;
 
-use fencepost_scenarios::internal::job::{JobAudit, Obstacle};
+use fencepost_scenarios::internal::job::{JobAudit, Obstacle, Schedule};
 
+use self::boundary::{RUNS_MAX, Series};
+use self::second_runs::first_runs_to_try;
+use super::comparison::profile::Profile;
+use super::comparison::trace::Trace;
+use super::execution::serial::run_repeatedly;
 use super::execution::testbed::Testbed;
-use super::record::serial::{Order, SerialRuns};
-use super::record::state::{Cell, Place};
+use super::record::serial::{Order, SerialRun};
+use super::record::{JOB, Program};
 use super::runner::{Abort, Purpose, Runner};
-use super::search::{Scope, SearchResult, run_search};
-use super::variants::{Variant, audit_variants, merge};
+use super::search::{Scope, SearchResult};
+use super::variants::{Variant, audit_variants, merge, search_on};
 use crate::Error;
 
-/// The requests and the changes of the last instance of an order, without their values.
-struct Work<'s> {
-    /// The fingerprints of its requests.
-    requests: BTreeSet<&'s String>,
-    /// The number of records that it has written in each place.
-    written: BTreeMap<Place, i64>,
-    /// The place and the key of each existing record that it has changed or deleted.
-    replaced: BTreeSet<(Place, Vec<Cell>)>,
-}
+/// The most values that a note names.
+const NAMES_MAX: usize = 3;
 
-impl<'s> Work<'s> {
-    fn of(order: &Order, serial_runs: &'s SerialRuns) -> Work<'s> {
-        let (before, after) = (&serial_runs[&order.prefix(order.programs.len() - 1)], &serial_runs[order]);
-        let changes = after.state.rows.minus(&before.state.rows);
-        let mut written = BTreeMap::new();
-        for (row, count) in changes.iter().filter(|(_, count)| *count > 0) {
-            *written.entry(row.place.generalised()).or_default() += count;
-        }
-        Work {
-            requests: after.exchanges.iter().map(|sent| &sent.id.fingerprint).collect(),
-            written,
-            replaced: changes.removed().map(|row| (row.place.clone(), row.key.clone())).collect(),
-        }
-    }
-
-    /// Returns `true` if this run may have a race that the `first` run of its program has not.
-    ///
-    /// That is so if it writes and sends a new kind of request, changes another existing record, or writes
-    /// more records in some place. Requests alone are not enough: the same ones can change other records, as
-    /// when they have another ID or call a function.
-    fn exceeds(&self, first: &Work<'_>) -> bool {
-        !self.written.is_empty() && !self.requests.is_subset(&first.requests)
-            || !self.replaced.is_subset(&first.replaced)
-            || self.written.iter().any(|(place, count)| Some(count) > first.written.get(place))
-    }
-}
-
-/// Returns, for the job and then for its rival, whether its second run does more than its first.
-fn second_runs_differ(runner: &mut dyn Runner) -> Result<[bool; 2], Abort> {
-    let (order, mut serial_runs) = (Order::of(&[0, 1, 0, 1]), SerialRuns::new());
-    runner.run_into(&mut serial_runs, &order, Purpose::Compare)?;
-    let work = |length| Work::of(&order.prefix(length), &serial_runs);
-    // The first runs end the prefixes of length 1 and 2, and each second run comes two places later.
-    Ok([1, 2].map(|first| work(first + 2).exceeds(&work(first))))
-}
-
-/// Adds the races of second runs to an audit that has not failed.
-///
-/// Returns the search results if one of them fails, and otherwise none. A stage that cannot be tested only
-/// adds a note.
-pub(crate) fn audit_second_runs<'a>(
-    testbed: &mut Testbed<'a>,
+/// A search on the data of earlier runs.
+struct Stage<'a> {
     variant: &'a Variant,
-    audit: &mut JobAudit,
-) -> Result<Vec<SearchResult>, Error> {
-    let untested =
-        |reason: &str| format!("Not every race of a second run was tested. After a first run: {reason}");
-    variant.select(testbed);
-    let differs = match second_runs_differ(testbed) {
-        Ok(differs) => differs,
-        Err(Abort::Fatal(error)) => return Err(error),
-        Err(Abort::Limit(problem, _)) => {
-            audit.notes.push(untested(&format!("An instance {problem}.")));
-            return Ok(Vec::new());
-        }
+    /// A schedule whose `has_run` or `earlier_runs` names those runs.
+    start: Schedule,
+    /// Whether a program may be unable to run there for a harmless reason, as when it has used up a quota of its own.
+    may_be_refused: bool,
+}
+
+/// Returns the job and the second instance in turn.
+fn in_turn(testbed: &Testbed<'_>, count: usize) -> Vec<Program> {
+    [JOB, testbed.rival()].into_iter().cycle().take(count).collect()
+}
+
+/// Returns the runs that are part of the prepared data in a schedule.
+fn earlier_programs(schedule: Schedule, testbed: &Testbed<'_>) -> Vec<Program> {
+    let named = in_turn(testbed, 2).into_iter().zip(schedule.has_run).filter(|(_, has_run)| *has_run);
+    named.map(|(program, _)| program).chain(in_turn(testbed, schedule.earlier_runs.into())).collect()
+}
+
+/// Repeats the selected variant until nothing new is to be expected.
+fn run_series(testbed: &mut Testbed<'_>, profile: &Profile, period: usize) -> Result<Vec<SerialRun>, Abort> {
+    // A process that starts early has a stale reading of its clock, and a worker would find the work of the next.
+    let bears_early_start = |trace: &Trace| {
+        !trace.is_worker && trace.holds.iter().all(|hold| !hold.is_timed() || hold.is_deleted)
     };
-    // If the user gave no rival, `variants` has made one from the job with other values. The two are then
-    // interchangeable, so the third stage would repeat the first.
-    let is_mirrored = differs[0] && !audit.job.has_rival();
-    // Each stage says whether the job and its rival have run before, and whether the stage is needed.
-    let stages = [
-        ([true, false], differs[0]),
-        ([true, true], differs.contains(&true)),
-        ([false, true], differs[1] && !is_mirrored),
-    ];
-    let mut obstacle = None;
-    for (has_run, _) in stages.into_iter().filter(|(_, is_needed)| *is_needed) {
-        let mut stage_audit = JobAudit::untested(&audit.job, None);
-        let search_results = audit_after_first_runs(has_run, testbed, variant, &mut stage_audit)?;
-        // The programs cannot be repeated, as when one is refused as a duplicate. Another stage may still
-        // work.
-        if stage_audit.obstacle.is_some() {
-            obstacle = stage_audit.obstacle;
-            continue;
-        }
-        merge(&mut stage_audit, audit);
-        *audit = stage_audit;
-        if audit.failure().is_some() {
-            return Ok(search_results);
-        }
+    let starts_early = testbed.pace.starts_together && profile.traces.iter().all(bears_early_start);
+    // `second_runs` needs two runs of each program.
+    let runs_min = if testbed.job.has_rival() { 4 } else { 2 };
+    let is_enough = |runs: &[SerialRun]| {
+        runs.len() >= runs_min && Series::new(runs, period, &profile.normaliser).has_ended()
+    };
+    let programs = in_turn(testbed, RUNS_MAX);
+    let runs = run_repeatedly(testbed, &programs, starts_early, is_enough)?;
+    match testbed.servers.has_missed_changes() {
+        true => run_repeatedly(testbed, &programs, starts_early, is_enough),
+        false => Ok(runs),
     }
-    audit.notes.extend(obstacle.map(|obstacle| untested(&obstacle.problem)));
-    Ok(Vec::new())
 }
 
-/// Fills in an audit that starts from the data left by one run of the job, of its rival or of both, as
-/// `has_run` says.
-pub(crate) fn audit_after_first_runs<'a>(
-    has_run: [bool; 2],
+/// Repeats each variant serially. Returns the stages that this calls for, and adds notes on what it cannot reach.
+fn plan<'a>(
+    testbed: &mut Testbed<'a>,
+    variants: &'a [Variant],
+    search_results: &[SearchResult],
+    audit: &mut JobAudit,
+) -> Result<Vec<Stage<'a>>, Error> {
+    let (mut stages, mut moving, mut run_count) = (Vec::new(), BTreeSet::new(), RUNS_MAX);
+    // If the user gave no rival, `variants` has made one from the job with other values.
+    let interchangeable = !audit.job.has_rival();
+    let period = if interchangeable { 1 } else { 2 };
+    for (index, (variant, SearchResult { profile, .. })) in variants.iter().zip(search_results).enumerate() {
+        variant.select(testbed);
+        let runs = match run_series(testbed, profile, period) {
+            Ok(runs) => runs,
+            Err(Abort::Fatal(error)) => return Err(error),
+            Err(Abort::Limit(problem, _)) => {
+                audit.notes.push(format!(
+                    "Later runs were not raced, because in a series of runs an instance {problem}."
+                ));
+                continue;
+            }
+        };
+
+        let mut starts = Vec::new();
+        if index == 0 && variant.job.has_rival() {
+            let first_runs = first_runs_to_try(&runs, interchangeable).into_iter();
+            starts.extend(first_runs.map(|has_run| (Schedule { has_run, ..Schedule::LOCKSTEP }, false)));
+        }
+        let series = Series::new(&runs, period, &profile.normaliser);
+        for count in series.boundaries() {
+            let start = Schedule { earlier_runs: count as u8, ..Schedule::LOCKSTEP };
+            if starts.iter().all(|(other, _)| earlier_programs(*other, testbed) != in_turn(testbed, count)) {
+                starts.push((start, variant.job.has_rival() && !runs[count + 1].has_succeeded()));
+            }
+        }
+        // Each stage can then continue from the data of the one before.
+        starts.sort_by_key(|(start, _)| earlier_programs(*start, testbed));
+        stages.extend(starts.into_iter().map(|(start, may_be_refused)| Stage {
+            variant,
+            start,
+            may_be_refused,
+        }));
+
+        let values = series.moving_values();
+        if !values.is_empty() {
+            run_count = run_count.min(runs.len());
+        }
+        moving.extend(values);
+    }
+
+    if !moving.is_empty() {
+        let names: Vec<_> = moving.into_iter().take(NAMES_MAX).collect();
+        audit.notes.push(format!(
+            "No limit was reached in {run_count} serial runs, although the job reads data that they keep changing: {}. \
+             If there is a limit, a race at it was not tested. Prepare data that is close to it.",
+            names.join(", ")
+        ));
+    }
+    Ok(stages)
+}
+
+/// Adds the races of later runs to an audit that has not failed. `search_results` are those of the `variants`.
+///
+/// Returns the variant and the search results if one of those races fails. A stage that cannot be tested only adds a
+/// note.
+pub(crate) fn audit_later_runs<'a>(
+    testbed: &mut Testbed<'a>,
+    variants: &'a [Variant],
+    search_results: &[SearchResult],
+    audit: &mut JobAudit,
+) -> Result<Option<(&'a Variant, Vec<SearchResult>)>, Error> {
+    (testbed.operator.stage)("repeating the job to find a limit");
+    let mut untested = None;
+    for Stage { variant, start, may_be_refused } in plan(testbed, variants, search_results, audit)? {
+        let mut stage_audit = JobAudit::untested(&audit.job, None);
+        // The cautions are about a crash, and those have been tested.
+        let scope = if start.earlier_runs > 0 { Scope::Decisive } else { Scope::Pruned };
+        let result = audit_after_runs(start, scope, testbed, variant, &mut stage_audit);
+
+        // The programs cannot be repeated, as when one is refused as a duplicate. Another stage may still work.
+        if let Some(Obstacle { problem, .. }) = &stage_audit.obstacle {
+            let runs = runs_in_words(earlier_programs(start, testbed).len());
+            untested = untested
+                .or((!may_be_refused)
+                    .then(|| format!("The instances were not raced after {runs}: {problem}")));
+        } else if stage_audit.failure().is_some() {
+            merge(&mut stage_audit, audit);
+            *audit = stage_audit;
+            return Ok(Some((variant, result?)));
+        } else {
+            let notes = audit.notes.clone();
+            merge(audit, &stage_audit);
+            (audit.notes, audit.untried) = (notes, stage_audit.untried);
+        }
+        result?;
+    }
+    audit.notes.extend(untested);
+    Ok(None)
+}
+
+fn runs_in_words(count: usize) -> String {
+    if count == 1 { "one run".to_owned() } else { format!("{count} runs") }
+}
+
+/// Fills in an audit that starts from the data of the earlier runs that the schedule `start` names.
+pub(crate) fn audit_after_runs<'a>(
+    start: Schedule,
+    scope: Scope,
     testbed: &mut Testbed<'a>,
     variant: &'a Variant,
     audit: &mut JobAudit,
 ) -> Result<Vec<SearchResult>, Error> {
     variant.select(testbed);
-    let programs: Vec<_> = [0, testbed.rival()]
-        .into_iter()
-        .zip(has_run)
-        .filter_map(|(program, has_run)| has_run.then_some(program))
-        .collect();
-    let first_runs = Order::of(&programs);
+    let first_runs = Order::of(&earlier_programs(start, testbed));
+    let stage = format!("racing after {}", runs_in_words(first_runs.programs.len()));
     if audit.only.is_some() {
         // A single schedule is being replayed, so no calibration has shown yet when an instance has finished.
-        testbed.serial(&first_runs, Purpose::WarmUp).map_err(Abort::into_error)?;
+        testbed.serial(&Order::of(&in_turn(testbed, 2)), Purpose::WarmUp).map_err(Abort::into_error)?;
     }
     match testbed.start_from(first_runs) {
         Ok(()) => {}
@@ -145,13 +200,13 @@ pub(crate) fn audit_after_first_runs<'a>(
             return Ok(Vec::new());
         }
     }
-    let progress = testbed.operator.progress;
+
     let search_results = audit_variants(testbed, slice::from_ref(variant), audit, |testbed, audit| {
-        run_search(testbed, audit, Scope::Pruned, progress)
+        search_on(testbed, audit, scope, &stage)
     });
     // A replay of the finding must start from the same data.
     for finding in audit.results.iter_mut().flat_map(|result| &mut result.finding) {
-        finding.schedule.has_run = has_run;
+        (finding.schedule.has_run, finding.schedule.earlier_runs) = (start.has_run, start.earlier_runs);
     }
     search_results
 }

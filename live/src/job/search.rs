@@ -26,27 +26,34 @@
 //! expiry:3        A has read 100, so both write 90. `decision` repeats this, and reports a failure.
 //! ```
 //!
-//! Two more modules add runs for special cases: `later_runs` races the instances on the data of an earlier
-//! run, and `next_run` runs a program once more after a race.
+//! Three more modules add runs: `switches` pauses both instances, `later_runs` races them on the data of an
+//! earlier run, and `drain` runs a program once more after a race. `forecast` tells the runner which trials are
+//! likely to follow, so that it can run those side by side.
 
 mod calibration;
 mod decision;
+mod drain;
+mod forecast;
 mod later_runs;
 mod leases;
-mod next_run;
 mod plan;
 mod pruning;
+mod switches;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{Condition, ConditionResult, Finding, Job, JobAudit, Schedule};
+use fencepost_scenarios::internal::job::{
+    Condition, ConditionResult, Finding, Job, JobAudit, Schedule, Switches,
+};
 
 use self::calibration::{Calibration, Untestable};
+use self::drain::Follower;
 use self::later_runs::one_sided_place;
 use self::leases::Leases;
 use self::plan::{Stage, sample, schedules_of, stages};
 use self::pruning::AdjacentStops;
+use self::switches::schedules_with_switches;
 use super::comparison::crash::crash_of;
 use super::comparison::footprint::Footprint;
 use super::comparison::participation::writes;
@@ -55,6 +62,7 @@ use super::explanation::coverage::describe_coverage;
 use super::explanation::explain_crash;
 use super::explanation::tally::{Outcome, Tally};
 use super::explanation::untested::{TimeSkip, inconclusive, unaccounted, without_trials};
+use super::record::exchange::Exchange;
 use super::record::serial::SerialRuns;
 use super::record::state::Place;
 use super::record::{A, B, Record, ServerInfo, Trial, Wait};
@@ -75,6 +83,11 @@ pub(crate) struct Search<'s> {
     /// The place of a record that the prepared data lacks, and for which the instances therefore cannot race.
     unraced: Option<Place>,
     leases: Leases,
+    followers: Vec<Follower>,
+    /// The schedules that are planned and have not been run, in order.
+    pending: VecDeque<Schedule>,
+    /// The number of schedules that have been run or pruned.
+    finished: u64,
     /// The best chance to take over that skipped time has given B. It explains an `expiry` that has no trial.
     time_skip: TimeSkip,
     crashes: Crashes,
@@ -102,9 +115,10 @@ pub(crate) enum Scope {
     Pruned,
     /// No schedule. This gets the serial runs with which a fix is compared.
     SerialOnly,
-    /// Only `order` and the conditions that can change the exit code, except the ones listed. A failure is
-    /// repeated only if that needs a real wait. This tests a fix.
-    Decisive([Option<Condition>; 2]),
+    /// As `Pruned`, but only for `order` and the conditions that can change the exit code.
+    Decisive,
+    /// As `Decisive`, except for the conditions listed. A failure is repeated only if that needs a real wait.
+    Fix([Option<Condition>; 2]),
 }
 
 /// The knowledge that a search has gained about a job, from which fixes are chosen and tested.
@@ -125,6 +139,8 @@ struct Crashes {
     has_competed: bool,
     /// The first crash, which is reported under `errors`.
     first: Option<Finding>,
+    /// Whether the database has reported a deadlock, even if no instance crashed.
+    has_deadlock: bool,
 }
 
 /// Fills in an audit, each result as soon as it is known, so that an interrupted audit keeps its results.
@@ -161,6 +177,9 @@ pub(crate) fn run_search(
         unraced,
         footprints: Vec::new(),
         leases: Leases::new(),
+        followers: Vec::new(),
+        pending: VecDeque::new(),
+        finished: 0,
         time_skip: TimeSkip::None,
         crashes: Crashes::default(),
         has_tried_waiter: false,
@@ -169,6 +188,10 @@ pub(crate) fn run_search(
         scope,
     };
     let result = search.run(audit, only, progress);
+    if result.is_err() {
+        audit.untried = search.untried();
+    }
+    audit.has_deadlock = search.crashes.has_deadlock;
     search.conclude_interleavings(audit);
     let failure = audit.failure().and_then(|result| result.finding.as_ref());
     let failed = failure.and_then(|finding| search.suspects.remove(&finding.schedule.to_string()));
@@ -214,13 +237,15 @@ impl Search<'_> {
             .map(|known| known.schedule)
             .collect();
         // `order` always runs, because `wait` and `errors` are derived from its trials.
-        let is_needless = |skipped: [_; 2]| {
-            skipped.contains(&Some(condition))
-                || condition != Condition::Order && !self.job.is_decisive(condition)
+        let is_moot = condition != Condition::Order && !self.job.is_decisive(condition);
+        let is_needless = match self.scope {
+            Scope::Exhaustive | Scope::Pruned => false,
+            Scope::SerialOnly => true,
+            Scope::Decisive => is_moot,
+            Scope::Fix(skipped) => is_moot || skipped.contains(&Some(condition)),
         };
         match only {
-            _ if self.scope == Scope::SerialOnly => Vec::new(),
-            _ if matches!(self.scope, Scope::Decisive(skipped) if is_needless(skipped)) => Vec::new(),
+            _ if is_needless => Vec::new(),
             Some(schedule) => (schedule.condition == condition).then_some(schedule).into_iter().collect(),
             None => schedules_of(&self.profile, self.job.has_rival(), condition, &contended),
         }
@@ -233,10 +258,12 @@ impl Search<'_> {
         only: Option<Schedule>,
         progress: &dyn Fn(u64, u64),
     ) -> Result<(), Error> {
-        let mut finished = 0;
+        if self.job.has_rival() && self.scope != Scope::SerialOnly {
+            self.followers = self.find_followers().map_err(Abort::into_error)?;
+        }
         for (index, condition) in Condition::ALL.into_iter().enumerate() {
-            let schedules = self.plan(condition, only);
-            let left: usize = Condition::ALL[index..].iter().map(|later| self.plan(*later, only).len()).sum();
+            // The plan of a condition can depend on the trials of those before it.
+            self.pending = Condition::ALL[index..].iter().flat_map(|later| self.plan(*later, only)).collect();
             // Whatever breaks under a weak condition would break under the stronger ones too. A caution such
             // as `kill` is still tested, unless the job breaks without a fault and `--require` does not name
             // it.
@@ -244,18 +271,30 @@ impl Search<'_> {
                 !condition.is_caution()
                     || failure.condition == Condition::Order && !self.job.required.contains(&condition)
             });
-            audit.results[index] = if only.is_some() && schedules.is_empty() {
+            audit.results[index] = if only.is_some_and(|schedule| schedule.condition != condition) {
                 ConditionResult::not_tested(condition, "Only one schedule was run.")
             } else if is_moot {
                 ConditionResult::not_tested(condition, "A weaker condition already breaks the job.")
             } else {
-                self.run_condition(condition, &schedules, &|done| {
-                    progress(finished + done, finished + left as u64)
-                })?
+                self.run_condition(condition, only.is_some(), progress)?
             };
-            finished += schedules.len() as u64;
         }
         Ok(())
+    }
+
+    /// Returns a phrase for the pending schedules of each condition.
+    fn untried(&self) -> Vec<String> {
+        let describe = |condition: Condition| match self
+            .pending
+            .iter()
+            .filter(|schedule| schedule.condition == condition)
+            .count()
+        {
+            0 => None,
+            1 => Some(format!("1 schedule of {}", condition.name())),
+            count => Some(format!("{count} schedules of {}", condition.name())),
+        };
+        Condition::ALL.into_iter().filter_map(describe).collect()
     }
 
     /// Completes `order`, and `errors`, which shares its runs.
@@ -299,46 +338,64 @@ impl Search<'_> {
         reason.or(unraced).or_else(|| unaccounted(self.job, &self.profile, &self.server_info))
     }
 
-    /// Runs the schedules of one condition, until more of them could not change its result.
+    /// Runs the pending schedules of one condition, until more of them could not change its result. `is_replay` says
+    /// that the user has asked for just one.
     fn run_condition(
         &mut self,
         condition: Condition,
-        schedules: &[Schedule],
-        progress: &dyn Fn(u64),
+        is_replay: bool,
+        progress: &dyn Fn(u64, u64),
     ) -> Result<ConditionResult, Error> {
         let mut tally = None::<Tally>;
-        for (done, &schedule) in (0..).zip(schedules) {
-            progress(done);
-            // A lone schedule, such as that of `--schedule`, is always run.
-            let may_prune = self.scope != Scope::Exhaustive && schedules.len() > 1;
-            if let Some(footprint) = self.equivalent(schedule).filter(|_| may_prune) {
-                self.footprints.push(KnownFootprint { schedule, footprint });
-                continue;
-            }
-            let mut outcomes = self.run_schedule(schedule)?;
-            // A slow moment on the machine must not make the result inconclusive.
-            if matches!(outcomes.last(), Some(Outcome::Inconclusive(_, None) | Outcome::Unreached)) {
-                outcomes = self.run_schedule(schedule)?;
-            }
-            // An unreached stop makes the result inconclusive only if it is a write. A run may well lack a
-            // request that changes no data, such as a renewal.
-            let is_essential = schedule
-                .stop
-                .is_none_or(|stop| self.profile.has_written(&self.profile.trace(schedule).exchanges[stop]));
-            for outcome in outcomes {
-                if let (Outcome::Passed(trial, _), Condition::Order) = (&outcome, condition) {
-                    self.learn_from(trial, schedule);
+        let may_prune = self.scope != Scope::Exhaustive && !is_replay;
+        let mut awaits_switches = condition == Condition::Order && !is_replay;
+        while !tally.as_ref().is_some_and(Tally::is_settled) {
+            let Some(schedule) = self.pending.front().copied().filter(|next| next.condition == condition)
+            else {
+                if !std::mem::take(&mut awaits_switches) {
+                    break;
                 }
-                tally.get_or_insert_default().add(outcome, is_essential);
+                let with_switches = schedules_with_switches(&self.profile, &self.footprints);
+                self.pending = with_switches.into_iter().chain(self.pending.drain(..)).collect();
+                continue;
+            };
+            progress(self.finished, self.finished + self.pending.len() as u64);
+            match self.equivalent(schedule).filter(|_| may_prune) {
+                Some(footprint) => self.footprints.push(KnownFootprint { schedule, footprint }),
+                None => self.add_schedule(schedule, &mut tally)?,
             }
-            if tally.as_ref().is_some_and(Tally::is_settled) {
-                break;
-            }
+            self.pending.pop_front();
+            self.finished += 1;
         }
         Ok(tally.map_or_else(
             || without_trials(condition, &self.profile, &self.server_info, self.time_skip),
             |tally| tally.result(condition),
         ))
+    }
+
+    /// Runs a schedule, and adds its outcomes to the tally of its condition.
+    fn add_schedule(&mut self, schedule: Schedule, tally: &mut Option<Tally>) -> Result<(), Error> {
+        let forecast = self.forecast();
+        self.runner.expect(&self.profile, forecast);
+        let mut outcomes = self.run_schedule(schedule)?;
+        // A slow moment on the machine must not make the result inconclusive.
+        if matches!(outcomes.last(), Some(Outcome::Inconclusive(_, None) | Outcome::Unreached)) {
+            self.runner.expect(&self.profile, Vec::new());
+            outcomes = self.run_schedule(schedule)?;
+        }
+
+        // An unreached stop makes the result inconclusive only if it is a write. A run may well lack a request that
+        // changes no data, such as a renewal.
+        let is_essential = schedule
+            .stop
+            .is_none_or(|stop| self.profile.has_written(&self.profile.trace(schedule).exchanges[stop]));
+        for outcome in outcomes {
+            if let (Outcome::Passed(trial, _), Condition::Order) = (&outcome, schedule.condition) {
+                self.learn_from(trial, schedule);
+            }
+            tally.get_or_insert_default().add(outcome, is_essential);
+        }
+        Ok(())
     }
 
     /// Returns the outcome of each experiment of a schedule, up to the first failure.
@@ -349,7 +406,7 @@ impl Search<'_> {
             for experiment in experiments {
                 if !matches!(outcomes.last(), Some(Outcome::Failed(_))) {
                     let outcome = self.decide(&experiment)?;
-                    outcomes.push(self.revise_after_next_run(&experiment, outcome)?);
+                    outcomes.push(self.revise_after_drain(&experiment, outcome)?);
                 }
             }
             Ok(outcomes)
@@ -381,7 +438,10 @@ impl Search<'_> {
 
     /// Records the footprint and the crashes of an `order` trial whose data was correct.
     fn learn_from(&mut self, trial: &Trial, schedule: Schedule) {
-        self.footprints.push(KnownFootprint { schedule, footprint: Footprint::of(trial) });
+        if schedule.switches == Switches::None {
+            self.footprints.push(KnownFootprint { schedule, footprint: Footprint::of(trial) });
+        }
+        self.crashes.has_deadlock |= trial.record.exchanges.iter().any(Exchange::is_deadlock_victim);
         self.crashes.schedules += 1;
         self.stable_runs += 1;
         // A later run says nothing about work that only the first one does.
@@ -427,16 +487,21 @@ impl Search<'_> {
 
     /// Returns the footprint of the previous stop if this `order` schedule must end as that one did.
     fn equivalent(&self, schedule: Schedule) -> Option<Footprint> {
-        let before = schedule.stop.filter(|_| schedule.condition == Condition::Order)?.checked_sub(1)?;
-        let footprint = self.footprint(Schedule { stop: Some(before), ..schedule })?;
-        let (profile, indirections) = (&self.profile, &self.server_info.indirections);
-        let adjacent = AdjacentStops {
-            profile,
-            indirections,
-            trace: profile.trace(schedule),
-            index: before,
-            rival: &footprint,
-        };
-        adjacent.commute().then_some(footprint)
+        let footprint = self.footprint(preceding(schedule)?)?;
+        self.commutes(schedule, &footprint).then_some(footprint)
     }
+
+    /// Returns `true` if the request before the stop of a schedule commutes with all that the rival does.
+    fn commutes(&self, schedule: Schedule, rival: &Footprint) -> bool {
+        let Some(index) = preceding(schedule).and_then(|earlier| earlier.stop) else { return false };
+        let (profile, indirections) = (&self.profile, &self.server_info.indirections);
+        AdjacentStops { profile, indirections, trace: profile.trace(schedule), index, rival }.commute()
+    }
+}
+
+/// Returns the schedule that stops one request earlier, if this is one of `order` with a single stop.
+fn preceding(schedule: Schedule) -> Option<Schedule> {
+    let is_single_stop = schedule.condition == Condition::Order && schedule.switches == Switches::None;
+    let stop = schedule.stop.filter(|_| is_single_stop)?.checked_sub(1)?;
+    Some(Schedule { stop: Some(stop), ..schedule })
 }

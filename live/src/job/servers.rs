@@ -42,12 +42,12 @@ use fencepost_scenarios::storage::Storage;
 
 use self::endpoint::{Call, Effects, Listening, serve};
 use self::gate::{CLIENTS, Gate};
-use self::keys::Keys;
+use self::keys::{Keys, SavedKeys};
 use self::messages::Publications;
 use self::schema::Schema;
 use self::tables::mysql::Mysql;
 use self::tables::postgres::{DATABASE, Postgres};
-use self::tables::{Dialect, QueryError, QueryResult, Tables};
+use self::tables::{Dialect, QueryError, QueryResult, SavedState, Tables};
 use super::guard::Guard;
 use super::record::exchange::Server;
 use super::record::mask::Mask;
@@ -56,7 +56,7 @@ use super::record::state::{SessionLock, State};
 use super::record::{Wait, now};
 use crate::process::{Context, Error, Result, lock, poll};
 use crate::proxy::{Listener, Network, Peer, Route, Source};
-use crate::server::{Cluster, Config, Kind, secret};
+use crate::server::{Cluster, Config, Kind, Template, secret};
 
 /// The index of Redis among the nodes of the network, and so in each list of ports.
 const REDIS_NODE: usize = 0;
@@ -77,8 +77,8 @@ enum Backend {
 }
 
 impl Backend {
-    fn start(kind: Kind) -> Result<Backend> {
-        match kind.version().and_then(|_| Cluster::start(&Config::new(kind, 0))) {
+    fn start(kind: Kind, files: Option<&Template>) -> Result<Backend> {
+        match kind.version().and_then(|_| Cluster::start_with(&Config::new(kind, 0), files)) {
             Ok(cluster) => Ok(Backend::Running(Box::new(cluster), kind)),
             Err(error @ Error::Missing { .. }) => {
                 let port = Listening::start(|_, is_needed| *lock(is_needed) = true).context("open a port")?;
@@ -122,6 +122,12 @@ pub(crate) struct Servers {
     backends: [Backend; 2],
 }
 
+/// The prepared data of one set of servers.
+pub(crate) struct Snapshot {
+    keys: Option<SavedKeys>,
+    database: Option<(SavedState, Template)>,
+}
+
 /// Returns the error for a failed `MONITOR` connection, without which messages would go unnoticed.
 fn unmonitored() -> Error {
     Error::Unsupported("cannot read the messages of the job's Redis: MONITOR has failed".to_owned())
@@ -130,6 +136,31 @@ fn unmonitored() -> Error {
 impl Servers {
     /// Starts the servers, the endpoints and the proxies. The servers are still empty.
     pub(crate) fn start(job: &Job) -> Result<Servers> {
+        Servers::start_with(job, None)
+    }
+
+    /// Returns the prepared data in a form from which other servers can start. No run may have changed it.
+    pub(crate) fn snapshot(&mut self) -> Result<Snapshot> {
+        let database = match self.tables.as_mut().zip(self.backends[DATABASE_NODE].cluster()) {
+            Some((tables, cluster)) => Some((tables.saved_state()?, cluster.snapshot()?)),
+            None => None,
+        };
+        Ok(Snapshot { keys: self.keys.as_ref().map(Keys::saved), database })
+    }
+
+    /// Starts servers whose prepared data is that of others.
+    pub(crate) fn start_copy(job: &Job, Snapshot { keys, database }: &Snapshot) -> Result<Servers> {
+        let mut servers = Servers::start_with(job, database.as_ref().map(|(_, files)| files))?;
+        if let Some((own, saved)) = servers.keys.as_mut().zip(keys.as_ref()) {
+            own.adopt(saved)?;
+        }
+        if let Some((tables, (saved, _))) = servers.tables.as_mut().zip(database.as_ref()) {
+            tables.adopt(saved)?;
+        }
+        Ok(servers)
+    }
+
+    fn start_with(job: &Job, files: Option<&Template>) -> Result<Servers> {
         let (database, kind) = match job.database {
             Storage::Mysql => (Server::Mysql, Kind::Mysql),
             _ => (Server::Postgres, Kind::Postgres),
@@ -139,8 +170,8 @@ impl Servers {
             kind.version()?;
         }
         let (redis, sql) = thread::scope(|scope| {
-            let redis = scope.spawn(|| Backend::start(Kind::Redis));
-            let sql = Backend::start(kind);
+            let redis = scope.spawn(|| Backend::start(Kind::Redis, None));
+            let sql = Backend::start(kind, files);
             (redis.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)), sql)
         });
         let backends = [redis?, sql?];
@@ -278,12 +309,17 @@ impl Servers {
     /// schema.
     pub(crate) fn restore(&mut self) -> Result<bool> {
         self.keys.iter().try_for_each(Keys::restore)?;
+        self.watch_written_tables();
         Ok(self.tables.as_mut().is_none_or(|tables| matches!(tables.restore(), Ok(true))))
     }
 
     /// Sets whether the endpoints act as if each call had an idempotency key that is derived from its body.
     pub(crate) fn derive_keys(&self, is_on: bool) {
         self.endpoints.iter().for_each(|(_, endpoint)| lock(&endpoint.state).derives_keys = is_on);
+    }
+
+    pub(crate) fn derives_keys(&self) -> bool {
+        self.endpoints.iter().any(|(_, endpoint)| lock(&endpoint.state).derives_keys)
     }
 
     /// Returns `true` if the prepared data has a table in the job's database.
@@ -298,6 +334,7 @@ impl Servers {
     /// failure of the audit, so it is kept apart from other errors.
     pub(crate) fn read(&mut self) -> Result<QueryResult<State>> {
         let mut state = self.keys.as_ref().map(Keys::read).transpose()?.unwrap_or_default();
+        self.watch_written_tables();
         if let Some(tables) = &mut self.tables {
             match tables.read(&mut state) {
                 Ok(()) => {}
@@ -314,7 +351,7 @@ impl Servers {
         }
         for (variable, endpoint) in &self.endpoints {
             let effects = lock(&endpoint.state);
-            state.undelivered.extend_from_slice(&effects.undelivered);
+
             for Call { target, body } in &effects.calls {
                 let name =
                     if self.endpoints.len() > 1 { format!("{target} at {variable}") } else { target.clone() };
@@ -322,6 +359,19 @@ impl Servers {
             }
         }
         Ok(Ok(state))
+    }
+
+    fn watch_written_tables(&mut self) {
+        let names = std::mem::take(&mut self.gate.log().names_in_writes);
+        if let Some(tables) = &mut self.tables {
+            tables.watch.add(names.into_iter());
+        }
+    }
+
+    /// Returns `true` if a run may have changed a table that was not being read. All tables are read from then on.
+    pub(crate) fn has_missed_changes(&mut self) -> bool {
+        self.watch_written_tables();
+        self.tables.as_mut().is_some_and(Tables::has_missed_changes)
     }
 
     /// Returns the advisory and named locks that are held in the database.

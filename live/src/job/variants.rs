@@ -11,7 +11,8 @@ use fencepost_scenarios::internal::job::{Job, JobAudit, Schedule, Variety};
 
 use super::execution::placeholder::has_placeholders;
 use super::execution::testbed::Testbed;
-use super::search::SearchResult;
+use super::recording::{RECORD_TO, Recording};
+use super::search::{Scope, SearchResult, run_search};
 use crate::Error;
 
 /// A job with one choice of values for its second instance.
@@ -49,6 +50,26 @@ pub(crate) fn variants_of(job: &Job, only: Option<Schedule>) -> Vec<Variant> {
     both.into_iter()
         .filter(|variant| only.is_none_or(|schedule| schedule.is_equal == variant.is_equal))
         .collect()
+}
+
+/// Runs the search for the selected variant, as the `stage` that the user's progress names.
+pub(crate) fn search_on(
+    testbed: &mut Testbed<'_>,
+    audit: &mut JobAudit,
+    scope: Scope,
+    stage: &str,
+) -> Result<Option<SearchResult>, Error> {
+    let (operator, blank) = (testbed.operator, audit.clone());
+    (operator.stage)(&if testbed.is_equal { format!("{stage}, equal values") } else { stage.to_owned() });
+    testbed.with_runner(audit.only.is_some() || scope == Scope::SerialOnly, |runner| {
+        *audit = blank.clone();
+        let Some(path) = std::env::var_os(RECORD_TO).filter(|_| scope == Scope::Exhaustive) else {
+            return run_search(runner, audit, scope, operator.progress);
+        };
+        let mut recording = Recording::of(runner);
+        let search_result = run_search(&mut recording, audit, scope, operator.progress)?;
+        recording.save(path.as_ref()).map(|()| search_result)
+    })
 }
 
 /// Fills in an audit from each variant in turn, up to the first that fails or cannot be tested.
@@ -92,6 +113,7 @@ pub(crate) fn merge(audit: &mut JobAudit, earlier: &JobAudit) {
         [Status::Passed, Status::Inconclusive, Status::Failed].iter().position(|ranked| *ranked == status)
     };
     let has_failed = audit.failure().is_some();
+    audit.has_deadlock |= earlier.has_deadlock;
     for (result, other) in audit.results.iter_mut().zip(&earlier.results) {
         let schedules = result.schedules + other.schedules;
         // A condition that was skipped because of a failure must not show the other audit's pass.

@@ -1,4 +1,4 @@
-//! A copy of a new data directory. It is kept in memory, so no exit can leave it behind.
+//! A copy of a data directory. It is kept in memory, so no exit can leave it behind.
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -7,6 +7,9 @@ use std::sync::{Arc, Mutex};
 
 use super::Node;
 use crate::process::{Context, Result, lock, os};
+
+/// The most bytes that are copied into memory.
+const SIZE_MAX: u64 = 1 << 30;
 
 /// The data directory of one program's first server.
 pub(super) struct Cache(Mutex<Option<Arc<Template>>>);
@@ -27,8 +30,7 @@ impl Cache {
             return Ok(());
         };
         drop(cached);
-        template.write(&node.path("data")).context("copy the server's files")?;
-        give_directory(node)
+        template.install(node)
     }
 }
 
@@ -37,7 +39,7 @@ pub(super) fn give_directory(node: &Node) -> Result<()> {
 }
 
 /// The directory itself and everything in it, with each directory before its contents.
-struct Template(Vec<Entry>);
+pub(crate) struct Template(Vec<Entry>);
 
 struct Entry {
     /// Relative to the directory.
@@ -48,11 +50,29 @@ struct Entry {
 }
 
 impl Template {
+    /// Copies the files of a server that is paused, which leaves what a crash would.
+    pub(super) fn of(node: &Node) -> Result<Self> {
+        let mut template = Self::read(&node.path("data")).context("read the server's files")?;
+        // PostgreSQL would refuse to start while the process that this file names is running.
+        template.0.retain(|entry| entry.path != Path::new("postmaster.pid"));
+        Ok(template)
+    }
+
+    /// Creates a node's directory `data`.
+    pub(super) fn install(&self, node: &Node) -> Result<()> {
+        self.write(&node.path("data")).context("copy the server's files")?;
+        give_directory(node)
+    }
+
     fn read(directory: &Path) -> io::Result<Self> {
-        let (mut entries, mut unread) = (Vec::new(), vec![PathBuf::new()]);
+        let (mut entries, mut unread, mut size) = (Vec::new(), vec![PathBuf::new()], 0);
         while let Some(path) = unread.pop() {
             let source = directory.join(&path);
             let metadata = source.symlink_metadata()?;
+            size += metadata.len();
+            if size > SIZE_MAX {
+                return Err(io::Error::other("they take more than 1 GiB"));
+            }
             let contents = if metadata.is_dir() {
                 for child in source.read_dir()? {
                     unread.push(path.join(child?.file_name()));

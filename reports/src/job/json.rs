@@ -22,6 +22,8 @@ impl JobCard<'_> {
             "version": env!("CARGO_PKG_VERSION"),
             "exit_code": audit.exit().code(),
             "interrupted": audit.interrupted,
+            "out_of_budget": audit.is_out_of_budget,
+            "untried": audit.untried,
             "conclusion": Conclusion::of(audit).text(),
             "job": audit.job.command,
             "servers": audit.servers,

@@ -13,6 +13,7 @@ use super::cause::cause;
 use crate::audit::one_line;
 use crate::numbers::counted;
 use crate::signal::Signal;
+use crate::story::wording::enumeration;
 
 /// The characters shown of one value, and the names shown of one list.
 const VALUE_WIDTH: usize = 160;
@@ -66,15 +67,26 @@ impl Conclusion {
                     .first()
                     .map(|it| difference(it, "in a serial run"))
                     .unwrap_or_default();
-                new(signal, &headline(finding), &format!("{} {damage}", message(finding)), &cause(finding))
+                new(
+                    signal,
+                    &headline(finding),
+                    &format!("{} {damage}", message(finding)),
+                    &format!("{} {}", cause(finding), at_least_once(finding)),
+                )
             }
+            _ if audit.is_out_of_budget && decisive(audit).is_none() => new(
+                Signal::Unknown,
+                "Inconclusive: the budget ended before the search did.",
+                "No failure was found in that time.",
+                &untried(audit),
+            ),
             _ if audit.interrupted => {
                 new(Signal::Unknown, "Interrupted.", "No failure was found before the interruption.", "")
             }
             Some(result) if result.status != Status::Passed => {
                 let answer =
                     format!("Inconclusive: the job may be unsafe {}.", result.condition.circumstance());
-                new(Signal::Unknown, &answer, &result.explanation, "")
+                new(Signal::Unknown, &answer, &result.explanation, &untried(audit))
             }
             Some(_) => new(
                 Signal::Pass,
@@ -116,15 +128,38 @@ impl Conclusion {
         let doubt = with(Status::Inconclusive, false)
             .first()
             .map(|it| format!("The job may be unsafe {}.", it.condition.circumstance()));
-        let (signal, answer, advice) =
-            match (first(with(Status::Failed, false)).or(doubt), first(with(Status::Failed, true))) {
-                (Some(allowed), _) => (Signal::Warn, "The job has only failures that you allow.", allowed),
-                (None, caution) => (
-                    Signal::Pass,
-                    "No race was found in the job.",
-                    caution.map(|it| format!("Caution: {}", lower(&it))).unwrap_or_default(),
-                ),
-            };
+        let cautions = with(Status::Failed, true);
+        let error = cautions
+            .iter()
+            .filter(|result| result.condition == Condition::Errors)
+            .find_map(|result| result.finding.as_ref());
+        let caution =
+            first(cautions.iter().copied().filter(|result| result.condition != Condition::Errors).collect())
+                .map(|headline| format!("Caution: {}", lower(&headline)))
+                .unwrap_or_default();
+        // An error that only concurrent runs have is a race too, even if it leaves the data correct.
+        let (signal, answer, advice) = match (first(with(Status::Failed, false)).or(doubt), error) {
+            (Some(allowed), _) => (Signal::Warn, "The job has only failures that you allow.", allowed),
+            (None, Some(error)) => (
+                Signal::Warn,
+                match audit.has_deadlock {
+                    true => "The data stays correct, but two instances can deadlock.",
+                    false => "The data stays correct, but a race makes an instance fail.",
+                },
+                one_line(&format!(
+                    "{} To count that as a failure, add --require errors. {caution}",
+                    message(error)
+                )),
+            ),
+            (None, None) if audit.has_deadlock => (
+                Signal::Warn,
+                "The data stays correct, but two instances can deadlock.",
+                one_line(&format!(
+                    "The database ended one transaction, and the job handled that error. {caution}"
+                )),
+            ),
+            (None, None) => (Signal::Pass, "No race was found in the job.", caution),
+        };
         Conclusion { signal, answer: answer.to_owned(), addresses: Vec::new(), reason, advice }
     }
 
@@ -137,6 +172,33 @@ impl Conclusion {
     pub(super) fn text(&self) -> String {
         one_line(&format!("{} {}", self.answer, self.details().join(" ")))
     }
+}
+
+/// States what the end of the budget has left out, or returns nothing if the audit was complete.
+fn untried(audit: &JobAudit) -> String {
+    match audit.is_out_of_budget {
+        true => format!("Not tried: {}. Raise --budget to try them.", enumeration(&audit.untried)),
+        false => String::new(),
+    }
+}
+
+/// Explains a call or a message that is repeated after its sender has lost the lock, or returns nothing for any
+/// other damage.
+fn at_least_once(finding: &Finding) -> String {
+    let is_repeat = |difference: &Difference| !difference.is_stored() && difference.harm == Harm::Doubled;
+    let condition = finding.schedule.condition;
+    // The flag accepts every failure of its condition, so it is not offered if stored data is wrong too.
+    if !matches!(condition, Condition::Expiry | Condition::Session)
+        || finding.harm != Harm::Doubled
+        || !finding.differences.iter().all(is_repeat)
+    {
+        return String::new();
+    }
+    format!(
+        "This is at-least-once delivery. No lock can prevent it, because an instance can lose the lock after its last \
+         check. If the receiver tolerates duplicates, add --allow {}, which accepts any failure under that condition.",
+        condition.name()
+    )
 }
 
 fn lower(sentence: &str) -> String {
@@ -156,7 +218,7 @@ pub(super) fn headline(finding: &Finding) -> String {
         Harm::Lost => "loses an update",
         Harm::Different => "leaves wrong data",
         Harm::Unrefused => "succeeds where it should be refused",
-        Harm::Stuck => "leaves its lock behind",
+        Harm::Stuck => "leaves a stuck lock",
         Harm::FailedCheck => "fails your check",
         Harm::Error => "ends with an error",
     };

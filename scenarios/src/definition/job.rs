@@ -1,10 +1,9 @@
 //! A team's own program, and the way in which `fencepost audit --job` runs it.
 
 mod request;
+mod schedule;
 
-use std::fmt;
 use std::path::PathBuf;
-use std::str::FromStr;
 use std::time::Duration;
 
 use crate::definition::address::AddressPattern;
@@ -12,11 +11,15 @@ use crate::definition::storage::Storage;
 use crate::syntax::nearest::did_you_mean;
 use crate::syntax::quantity::{self, Kind, nanos, written_duration};
 pub use request::{CannedResponse, Preparation, Trigger, fill_placeholders};
+pub use schedule::{Schedule, Switches};
 
 /// The value of `allow` that accepts an instance whose write is rejected, and which still reports success.
 const SKIPPED_WORK: &str = "skipped-work";
 /// The same for instances that do one piece of work twice, with the result of doing it once.
 const REPEATED_WORK: &str = "repeated-work";
+
+/// The most experiments that can run at once.
+const PARALLEL_MAX: usize = 64;
 
 /// The settings of a job's audit.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,6 +70,10 @@ pub struct Job {
     pub allowed_addresses: Vec<AddressPattern>,
     /// Whether the audit ends with its verdict, and tries no fix.
     pub skips_fixes: bool,
+    /// The number of experiments that run at once, or `None` to derive it from the number of processors.
+    pub parallel: Option<usize>,
+    /// The time after which the audit ends, even if schedules are left.
+    pub budget: Option<Duration>,
     /// The file that has these settings. Commands and paths are relative to its directory.
     pub file: Option<PathBuf>,
 }
@@ -98,6 +105,8 @@ impl Default for Job {
             preparations: Vec::new(),
             responses: Vec::new(),
             skips_fixes: false,
+            parallel: None,
+            budget: None,
             file: None,
         }
     }
@@ -128,11 +137,13 @@ pub enum Setting {
     Isolate,
     AllowAddress,
     NoFixes,
+    Parallel,
+    Budget,
 }
 
 impl Setting {
     /// Every setting with its key, in the order of a file.
-    pub(crate) const KEYS: [(Setting, &'static str); 21] = [
+    pub(crate) const KEYS: [(Setting, &'static str); 23] = [
         (Setting::Job, "job"),
         (Setting::Request, "request"),
         (Setting::Rival, "rival"),
@@ -154,6 +165,8 @@ impl Setting {
         (Setting::Isolate, "isolate"),
         (Setting::AllowAddress, "allow_address"),
         (Setting::NoFixes, "no_fixes"),
+        (Setting::Parallel, "parallel"),
+        (Setting::Budget, "budget"),
     ];
 
     /// Returns the flag, with its dashes.
@@ -247,6 +260,13 @@ impl Job {
             Setting::Require => self.required.push(Condition::among(value, true, &[])?),
             Setting::Timeout => self.timeout = duration(value)?,
             Setting::MaxWait => self.max_wait = duration(value)?,
+            Setting::Budget => self.budget = Some(duration(value)?),
+            Setting::Parallel => {
+                let count = value.trim().parse().ok().filter(|count| (1..=PARALLEL_MAX).contains(count));
+                self.parallel = Some(
+                    count.ok_or(format!("this is not a number from 1 to {PARALLEL_MAX}\nfor example: 2"))?,
+                );
+            }
             Setting::Isolate => self.is_isolated = switch()?,
             Setting::NoFixes => self.skips_fixes = switch()?,
             Setting::AllowAddress => self.allowed_addresses.push(value.trim().parse()?),
@@ -286,6 +306,8 @@ impl Job {
             Setting::Require => names(&self.required),
             Setting::Timeout => changed(self.timeout, default.timeout),
             Setting::MaxWait => changed(self.max_wait, default.max_wait),
+            Setting::Budget => changed(self.budget.unwrap_or_default(), Duration::ZERO),
+            Setting::Parallel => self.parallel.iter().map(usize::to_string).collect(),
             Setting::Isolate => Vec::from_iter(self.is_isolated.then(|| true.to_string())),
             Setting::AllowAddress => self.allowed_addresses.iter().map(AddressPattern::to_string).collect(),
         }
@@ -386,78 +408,5 @@ impl Condition {
                 names.join(", ")
             )
         })
-    }
-}
-
-/// One concurrent run. It is written like `expiry:3+overlap`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Schedule {
-    /// The condition.
-    pub condition: Condition,
-    /// The index of A's request at which the condition arises, or `None` if the instances take turns.
-    pub stop: Option<usize>,
-    /// Whether A is the rival, and B the job.
-    pub is_swapped: bool,
-    /// Whether the program of B has already run once, so that both find the data of an earlier run.
-    pub is_later_run: bool,
-    /// Whether A resumes when B is about to send the same request, instead of when B has finished.
-    pub overlaps: bool,
-    /// Whether both instances get the same values for their placeholders.
-    pub is_equal: bool,
-    /// Whether the prepared data includes one run of the job, and whether it includes one of its rival.
-    pub has_run: [bool; 2],
-}
-
-impl fmt::Display for Schedule {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let stop = self.stop.map_or("lockstep".to_owned(), |index| (index + 1).to_string());
-        write!(f, "{}:{stop}", self.condition.name())?;
-        let options = [
-            (self.is_swapped, "swap"),
-            (self.is_later_run, "later"),
-            (self.overlaps, "overlap"),
-            (self.is_equal, "equal"),
-            (self.has_run[0], "after-job"),
-            (self.has_run[1], "after-rival"),
-        ];
-        options.iter().filter(|it| it.0).try_for_each(|it| write!(f, "+{}", it.1))
-    }
-}
-
-impl FromStr for Schedule {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Schedule, String> {
-        let parts = Vec::from_iter(text.split([':', '+']));
-        let condition = Condition::ALL.into_iter().find(|it| it.name() == parts[0]);
-        let schedule = condition.map(|condition| Schedule {
-            condition,
-            stop: parts.get(1).and_then(|it| it.parse::<usize>().ok()?.checked_sub(1)),
-            is_swapped: parts.contains(&"swap"),
-            is_later_run: parts.contains(&"later"),
-            overlaps: parts.contains(&"overlap"),
-            is_equal: parts.contains(&"equal"),
-            has_run: ["after-job", "after-rival"].map(|option| parts.contains(&option)),
-        });
-        let is_valid =
-            |it: &Schedule| it.to_string() == text && (it.stop.is_some() || it.condition == Condition::Order);
-        schedule
-            .filter(|schedule| is_valid(schedule) && schedule.condition != Condition::Errors)
-            .ok_or_else(|| "expected a schedule from a report, such as expiry:3".to_owned())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_schedule_is_read_only_as_it_is_written() {
-        for text in ["order:lockstep", "expiry:3+swap+later+overlap", "lost-response:12"] {
-            assert_eq!(text.parse::<Schedule>().unwrap().to_string(), text);
-        }
-        for text in ["", "order", "order:0", "kill:lockstep", "expiry:3+swop", "pause:1", "errors:1"] {
-            assert!(text.parse::<Schedule>().is_err(), "{text}");
-        }
     }
 }

@@ -68,8 +68,13 @@ pub fn arguments(
 /// Returns the text of a value that this setting accepts without quotes.
 fn unquoted(setting: Setting, value: &DeValue<'_>) -> Option<String> {
     match (setting, value) {
-        (Setting::Timeout | Setting::MaxWait, DeValue::Integer(seconds)) => Some(seconds.to_string()),
-        (Setting::Timeout | Setting::MaxWait, DeValue::Float(seconds)) => Some(seconds.to_string()),
+        (Setting::Parallel, DeValue::Integer(count)) => Some(count.to_string()),
+        (Setting::Timeout | Setting::MaxWait | Setting::Budget, DeValue::Integer(seconds)) => {
+            Some(seconds.to_string())
+        }
+        (Setting::Timeout | Setting::MaxWait | Setting::Budget, DeValue::Float(seconds)) => {
+            Some(seconds.to_string())
+        }
         (_, DeValue::Boolean(is_on)) if setting.is_switch() => Some(is_on.to_string()),
         _ => None,
     }

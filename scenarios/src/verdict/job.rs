@@ -49,6 +49,12 @@ pub struct JobAudit {
     pub unwatched: Option<String>,
     /// Whether a signal ended the audit early.
     pub interrupted: bool,
+    /// Whether the budget ended the audit early.
+    pub is_out_of_budget: bool,
+    /// Phrases that name the experiments which an early end has left out, such as "3 schedules of order".
+    pub untried: Vec<String>,
+    /// Whether the database reported a deadlock in a run without a fault, even if the job then recovered.
+    pub has_deadlock: bool,
 }
 
 impl JobAudit {
@@ -69,6 +75,7 @@ impl JobAudit {
         };
         let at_best = match self.interrupted {
             true => Exit::Interrupted,
+            false if self.is_out_of_budget => Exit::Inconclusive,
             false if self.results.iter().any(supports_pass) => Exit::AsExpected,
             false => Exit::Inconclusive,
         };

@@ -21,7 +21,7 @@ use crate::cli::screen::Screen;
 
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Your own code (see docs/jobs.md)")]
-#[group(id = "own_code", conflicts_with_all = ["library", "client", "lease", "parallel", "print_design"])]
+#[group(id = "own_code", conflicts_with_all = ["library", "client", "lease", "print_design"])]
 pub(super) struct JobArguments {
     /// A job file, which holds the settings below. Flags replace its values, and add to its lists
     #[arg(value_name = "FILE.toml")]
@@ -83,6 +83,9 @@ pub(super) struct JobArguments {
     /// End with the verdict, instead of then trying fixes on the unmodified job
     #[arg(long)]
     no_fixes: bool,
+    /// End the audit after this time, such as 5min, and report what was not tried. That is no pass
+    #[arg(long, value_name = "DURATION")]
+    budget: Option<String>,
     /// Run only this schedule from a report, such as expiry:3
     #[arg(long, value_name = "SCHEDULE")]
     schedule: Option<Schedule>,
@@ -119,6 +122,7 @@ impl JobArguments {
             (Setting::Isolate, isolate.as_slice()),
             (Setting::AllowAddress, &self.allow_address),
             (Setting::NoFixes, no_fixes.as_slice()),
+            (Setting::Budget, self.budget.as_slice()),
         ];
         all.into_iter()
             .flat_map(|(setting, values)| values.iter().map(move |it| (setting, it.clone())))
@@ -169,6 +173,7 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
     let mut settings = own.settings();
     settings.extend(arguments.subject.server.iter().map(|it| (Setting::Server, it.clone())));
     settings.extend(arguments.allow.iter().map(|it| (Setting::Allow, it.clone())));
+    settings.extend(arguments.parallel.map(|count| (Setting::Parallel, count.to_string())));
     let job = job_of(own, &settings)?;
     if own.print {
         screen.print(&job.text())?;
@@ -200,6 +205,7 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
     };
     let operator = Operator {
         stop: &INTERRUPTED,
+        stage: &|name| progress.begin(name),
         progress: &|finished, planned| progress.show(finished, planned),
         ask: &|contact| progress.suspend(|| consent::ask(contact, screen.width)),
         warn: &|reason| progress.suspend(|| screen.warn(reason)),

@@ -2,7 +2,8 @@
 
 use std::fmt::Write;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressState, ProgressStyle};
 
@@ -12,10 +13,35 @@ use crate::cli::screen::Screen;
 /// The interval between progress lines when there is no bar.
 const HEARTBEAT: Duration = Duration::from_secs(10);
 
+/// The number of finished experiments from which their pace is worth an estimate.
+const ESTIMATE_AFTER: u64 = 3;
+
+/// A part of an audit that counts its own experiments.
+struct Stage {
+    name: String,
+    /// The time of its first experiment. The preparation before that says nothing about their pace.
+    started: Option<Instant>,
+}
+
+impl Stage {
+    fn describe(&self, finished: u64, planned: u64, elapsed: Duration) -> String {
+        let count = format!("{}: {finished} of {planned}", self.name);
+        if finished < ESTIMATE_AFTER {
+            return count;
+        }
+        let seconds = (elapsed.as_secs() * planned.saturating_sub(finished)).div_ceil(finished).max(1);
+        match seconds {
+            ..100 => format!("{count}, about {seconds} s left"),
+            _ => format!("{count}, about {} min left", (seconds + 30) / 60),
+        }
+    }
+}
+
 pub(super) struct Progress<'a> {
     bar: ProgressBar,
     /// The number of the latest heartbeat.
     beats: AtomicU64,
+    stage: Mutex<Option<Stage>>,
     screen: &'a Screen,
 }
 
@@ -36,7 +62,7 @@ impl Progress<'_> {
         } else {
             bar.enable_steady_tick(Duration::from_millis(200));
         }
-        Progress { bar, beats: AtomicU64::new(0), screen }
+        Progress { bar, beats: AtomicU64::new(0), stage: Mutex::default(), screen }
     }
 
     /// Hides the bar while `task` uses the terminal.
@@ -44,8 +70,22 @@ impl Progress<'_> {
         self.bar.suspend(task)
     }
 
+    /// Names the stage to which the following counts belong.
+    pub(super) fn begin(&self, name: &str) {
+        *self.stage.lock().unwrap_or_else(PoisonError::into_inner) =
+            Some(Stage { name: name.to_owned(), started: None });
+        self.bar.set_position(0);
+        self.bar.set_message(name.to_owned());
+    }
+
     pub(super) fn show(&self, finished: u64, planned: u64) {
-        let message = format!("{finished} of {planned} experiments");
+        let message = match &mut *self.stage.lock().unwrap_or_else(PoisonError::into_inner) {
+            Some(stage) => {
+                let elapsed = stage.started.get_or_insert_with(Instant::now).elapsed();
+                stage.describe(finished, planned, elapsed)
+            }
+            None => format!("{finished} of {planned} experiments"),
+        };
         let beats = self.bar.elapsed().as_secs() / HEARTBEAT.as_secs();
         if self.bar.is_hidden() && self.beats.fetch_max(beats, Ordering::Relaxed) < beats {
             self.screen.note(&format!("audit: {message}"));
@@ -53,5 +93,19 @@ impl Progress<'_> {
         self.bar.set_length(planned);
         self.bar.set_position(finished);
         self.bar.set_message(message);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_time_left_follows_the_pace_of_the_stage() {
+        let stage = Stage { name: "racing".to_owned(), started: None };
+        let describe = |finished, planned| stage.describe(finished, planned, Duration::from_secs(10));
+        assert_eq!(describe(1, 20), "racing: 1 of 20");
+        assert_eq!(describe(5, 20), "racing: 5 of 20, about 30 s left");
+        assert_eq!(describe(5, 95), "racing: 5 of 95, about 3 min left");
     }
 }

@@ -10,7 +10,7 @@ use crate::job::record::exchange::Exchange;
 use crate::job::record::mask::pattern;
 use crate::job::record::serial::{SerialRun, SerialRuns};
 use crate::job::record::{Ending, Record};
-use crate::wire::Answer;
+use crate::wire::{Access, Answer};
 
 /// An instance that has failed in a way that no serial run does.
 pub(crate) struct Crash<'r> {
@@ -72,5 +72,16 @@ pub(crate) fn crash_of<'r>(
         Ending::Exited(Some(_)) => is_at_lock || exchanges.iter().any(is_rejected),
         _ => false,
     };
-    (error.is_some() || !is_orderly).then_some(Crash { instance, error, is_at_lock })
+    // A framework may catch the error of its own cache and go on, and the job then refuses for its usual reason.
+    let is_handled = |error: &Exchange| {
+        let mut later = exchanges.iter().filter(|sent| sent.granted > error.granted);
+        later.any(|sent| {
+            sent.access == Access::Read && !sent.is_of_catalogue && !sent.is_error() && profile.knows(sent)
+        }) && own_runs().any(|(_, serial)| ends_alike(serial))
+    };
+    (error.is_some_and(|error| !is_handled(error)) || !is_orderly).then_some(Crash {
+        instance,
+        error,
+        is_at_lock,
+    })
 }

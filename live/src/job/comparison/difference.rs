@@ -91,20 +91,30 @@ fn changed_values<'r>(
         // amount.
         let start =
             initial.and_then(|row| row.value(column)).or((!actual.place.server.is_database()).then_some("0"));
-        (value != wanted).then(|| Difference {
-            storage: actual.place.server.storage(),
-            place: actual.place.name.clone(),
-            name: actual.name_of(column),
-            row: describe(
-                actual.key.iter().filter(|_| actual.place.server.is_database() && !actual.cells.is_empty()),
-            ),
-            is_message: actual.place.server.is_channel(),
-            is_count: false,
-            actual: value.to_owned(),
-            expected: wanted.to_owned(),
-            harm: start.and_then(|start| harm_of(start, value, wanted)).unwrap_or(Harm::Different),
-        })
+        let harm = start.and_then(|start| harm_of(start, value, wanted)).unwrap_or(Harm::Different);
+        (value != wanted).then(|| difference_in(actual, column, [value, wanted].map(str::to_owned), harm))
     })
+}
+
+/// Returns the difference between the actual and the expected value of one cell.
+pub(super) fn difference_in(
+    row: &Row,
+    column: &str,
+    [actual, expected]: [String; 2],
+    harm: Harm,
+) -> Difference {
+    let server = row.place.server;
+    Difference {
+        storage: server.storage(),
+        place: row.place.name.clone(),
+        name: row.name_of(column),
+        row: describe(row.key.iter().filter(|_| server.is_database() && !row.cells.is_empty())),
+        is_message: server.is_channel(),
+        is_count: false,
+        actual,
+        expected,
+        harm,
+    }
 }
 
 /// Compares the distances that a number, or the length of a list or an object, has moved from its start.
@@ -123,7 +133,7 @@ fn harm_of(start: &str, actual: &str, expected: &str) -> Option<Harm> {
 }
 
 /// Returns cells as text, such as `id = 1, state = new`.
-fn describe<'c>(cells: impl Iterator<Item = &'c Cell>) -> String {
+pub(super) fn describe<'c>(cells: impl Iterator<Item = &'c Cell>) -> String {
     // A value that is masked as a whole says nothing.
     let cells = cells
         .filter(|cell| !["<time>", "<uuid>", "<random>", SERIAL_ID, VARIES].contains(&cell.value.as_str()));

@@ -50,7 +50,10 @@ pub(crate) struct Expiry {
 impl Trace {
     /// Returns the possible leases that the job holds before the request `stop`.
     pub(crate) fn timed_holds(&self, stop: usize) -> impl Iterator<Item = &Hold> {
-        self.holds.iter().filter(move |hold| hold.is_timed() && hold.covers(stop))
+        // Between `SETNX` and `EXPIRE`, a key has no lifetime yet.
+        let can_end =
+            move |hold: &Hold| hold.stores_time || hold.expires_from.is_some_and(|index| index < stop);
+        self.holds.iter().filter(move |hold| can_end(hold) && hold.covers(stop))
     }
 
     /// Returns `true` if any Redis key or field has a lifetime during the run.

@@ -26,7 +26,7 @@ use crate::job::record::state::{Cell, Place, Row, SessionLock, State};
 const DEADLINE_MIN: f64 = 1.0;
 
 /// A record or a session's lock that may keep other instances out.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Hold {
     /// The name for reports: a key, a table and a row, or the name of a session's lock.
     pub(crate) name: String,
@@ -46,6 +46,8 @@ pub(crate) struct Hold {
     pub(crate) is_deleted: bool,
     /// Its time to live, and the distance of each future time in it.
     pub(crate) deadlines: BTreeSet<Duration>,
+    /// The index of the exchange with which it gets its time to live, which can be later than `from`.
+    pub(crate) expires_from: Option<usize>,
     /// Whether it holds the time of its writing, as `locked_at` does.
     pub(crate) is_stamped: bool,
     /// Whether it holds that time or a future one.
@@ -178,6 +180,9 @@ fn hold_of(versions: &[Version], observations: &Observations, mask: &Mask) -> Op
     let lifetimes = observations
         .values()
         .filter_map(|[_, state]| row.lifetime_names().find_map(|name| state.lifetimes.get(&name)));
+    let expires = |state: &State| row.lifetime_names().any(|name| state.lifetimes.contains_key(&name));
+    hold.expires_from =
+        observations.range(hold.from..).find(|(_, [_, after])| expires(after)).map(|(index, _)| *index);
     hold.deadlines.extend(lifetimes.max().map(|lifetime| rounded(lifetime.as_secs_f64())));
     (hold.is_released || hold.is_timed()).then_some(hold)
 }

@@ -11,7 +11,8 @@
 //! ```
 //!
 //! Masking the whole value would hide the wrong `n`. So a row with a masked word still counts, and so do its
-//! other words. A whole text is masked only if no single word explains the difference.
+//! other words. An encoded value, such as Base64 or a serialised object, is masked whole. Its lengths and padding
+//! follow the random part, and may agree in the serial runs by chance.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,6 +49,7 @@ struct Slot {
 }
 
 /// The words of a slot under one label, such as the name of a JSON field.
+#[derive(Clone)]
 struct Vocabulary {
     /// The words that were seen when the first difference was found. Any other word is masked.
     seen: BTreeSet<String>,
@@ -57,12 +59,12 @@ struct Vocabulary {
 }
 
 /// The masks that have been learnt.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Noise {
     /// For each slot, the vocabulary of each label under which a word has differed. Words without a label
     /// have the empty one.
     words: BTreeMap<Slot, BTreeMap<String, Vocabulary>>,
-    /// The slots in which even the number of words varies, as in an encoded payload.
+    /// The slots that are masked whole, because they are encoded or even their number of words varies.
     opaque: BTreeSet<Slot>,
 }
 
@@ -76,6 +78,15 @@ struct Occurrence {
 
 /// The number of copies of each text in the first run of its pair, less the number in the second.
 type Surpluses = BTreeMap<Occurrence, i64>;
+
+/// Returns `true` for JSON, a form or plain text, in which a random word does not affect any other.
+pub(super) fn is_readable(text: &str) -> bool {
+    // A mask in place of a number makes JSON invalid, so its start has to do.
+    let is_json = pattern!(r#"^\s*(?:\{\s*"|\[)"#).is_match(text);
+    // Escapes stand for binary data. Quotes and braces outside JSON belong to some other serialisation.
+    let is_encoded = pattern!(r#"\\[u0x]|["{]|[\w+/-]{60}"#).is_match(text);
+    is_json || !is_encoded
+}
 
 /// Returns a word with each number replaced: `pid42` becomes `pid#`.
 fn form(word: &str) -> String {
@@ -184,12 +195,19 @@ impl Noise {
                 }
             }
         }
-        slots
-            .retain(|slot, texts| texts.values().any(|surplus| *surplus != 0) && !self.opaque.contains(slot));
+        // Binary data gives the length of a time before its digits, and that length varies.
+        let has_binary_time =
+            |text: &str| !is_readable(text) && text.contains('\\') && text.contains("<time");
+        let varies = |texts: &Surpluses| {
+            texts.iter().any(|(occurrence, surplus)| *surplus != 0 || has_binary_time(&occurrence.text))
+        };
+        slots.retain(|slot, texts| varies(texts) && !self.opaque.contains(slot));
         // Slots are sorted by their layer.
         let Some(layer) = slots.keys().next().map(|slot| slot.layer) else { return false };
         for (slot, texts) in slots.into_iter().filter(|(slot, _)| slot.layer == layer) {
-            if !self.learn_words(&slot, &texts) {
+            if !texts.keys().all(|occurrence| is_readable(&occurrence.text))
+                || !self.learn_words(&slot, &texts)
+            {
                 self.opaque.insert(slot);
             }
         }
@@ -251,6 +269,9 @@ mod tests {
             (["order:xk 5", "order:q7 5"], "order:zz 6", "order:<varies> 6"),
             (["a x(k", "a qz"], "a 1,2,3", "a <varies>"),
             (["a xk", "a qz"], "a NULL", "a NULL"),
+            (["a paid 10, ref xk", "a paid 10, ref qz"], "a paid 20, ref mm", "a paid 20, ref <varies>"),
+            ([r#"a s:2:"xk";"#, r#"a s:2:"qz";"#], r#"a s:3:"mmm";"#, "a <varies>"),
+            ([r"a at\u0016<time>"; 2], r"a at\u0017<time>", "a <varies>"),
         ] {
             let mut noise = Noise::default();
             while noise.learn(&[runs.map(|text| vec![(masked(&noise, text), 1)].into())]) {}

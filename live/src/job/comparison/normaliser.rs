@@ -23,11 +23,12 @@ use fencepost_scenarios::internal::job::{Difference, Job};
 
 use super::difference::differences;
 use super::hold::Hold;
+use super::links::{Links, MaskedRow, RECORDS_MAX, WrongLinks};
 use super::noise::Noise;
 use super::selection::Selection;
 use super::trace::Trace;
 use crate::job::record::ServerInfo;
-use crate::job::record::mask::{Mask, SERIAL_ID, pattern, without_times};
+use crate::job::record::mask::{Mask, SERIAL_ID, pattern};
 use crate::job::record::serial::{ClockAdvance, Order, SerialRun, SerialRuns};
 use crate::job::record::state::{Cell, Place, Row, Rows, State};
 
@@ -53,12 +54,15 @@ struct Identity {
 type Values = BTreeMap<String, BTreeSet<String>>;
 
 /// The rules, learnt from serial runs, for which data is compared and which values are masked.
+#[derive(Clone)]
 pub(crate) struct Normaliser {
     /// The mask for values that their form gives away: times, UUIDs and long hexadecimal numbers.
     pub(crate) mask: Mask,
     pub(crate) selection: Selection,
     /// The mask for any other words that differ between identical serial runs.
     pub(crate) noise: Noise,
+    /// The columns whose masked values refer to each other.
+    links: Links,
     /// The records of locks and heartbeats, and the channels that wake the job's instances. They are left
     /// out, because they rightly depend on the interleaving.
     coordination: BTreeSet<Identity>,
@@ -106,6 +110,7 @@ impl Normaliser {
             mask,
             selection,
             noise,
+            links: Links::default(),
             coordination,
             lock_columns,
             serial_columns,
@@ -191,11 +196,15 @@ impl Normaliser {
         }
     }
 
-    /// Returns the normalised data from both sets of serial runs, for each order that is in both.
-    fn pairs(&self, [first, second]: [&SerialRuns; 2]) -> Vec<[Rows; 2]> {
+    /// Applies `view` to the states from both sets of serial runs, for each order that is in both.
+    fn pairs<T>(
+        &self,
+        [first, second]: [&SerialRuns; 2],
+        view: fn(&Self, &State, &ClockAdvance) -> T,
+    ) -> Vec<[T; 2]> {
         let pair = |(order, serial): (&Order, &SerialRun)| {
             let states = [&serial.state, &second.get(order)?.state];
-            Some(states.map(|state| self.normalise(state, &self.with_real_time(order.skipped(), states))))
+            Some(states.map(|state| view(self, state, &self.with_real_time(order.skipped(), states))))
         };
         first.iter().filter_map(pair).collect()
     }
@@ -211,7 +220,39 @@ impl Normaliser {
 
     /// Returns the differences between two sets of serial runs, order by order.
     pub(crate) fn disagreement(&self, runs: [&SerialRuns; 2]) -> Vec<Difference> {
-        self.pairs(runs).iter().flat_map(|[first, second]| differences(second, first)).collect()
+        let pairs = self.pairs(runs, Self::normalise);
+        let found: Vec<_> = pairs.iter().flat_map(|[first, second]| differences(second, first)).collect();
+        if found.is_empty() { self.unstable_links(runs) } else { found }
+    }
+
+    /// Returns the links that differ between two sets of serial runs whose masked data is equal.
+    fn unstable_links(&self, runs: [&SerialRuns; 2]) -> Vec<Difference> {
+        let pairs = self.pairs(runs, Self::records);
+        pairs.iter().flat_map(|[first, second]| self.links.compare(second, first, true).differences).collect()
+    }
+
+    /// Learns the links between masked values from the warm-up and a second set of serial runs, once those agree.
+    pub(crate) fn learn_links(&mut self, runs: [&SerialRuns; 2]) {
+        self.links = Links::learn(&self.pairs(runs, Self::records));
+        self.forget_unstable_links(runs);
+    }
+
+    fn forget_unstable_links(&mut self, runs: [&SerialRuns; 2]) {
+        for difference in self.unstable_links(runs) {
+            self.links.forget(&difference.place);
+        }
+    }
+
+    /// Returns the links in which a trial's state differs from a serial one with the same masked data. See
+    /// [`Links::compare`] for `within_slots`.
+    pub(crate) fn wrong_links(
+        &self,
+        states: [&State; 2],
+        clock_advance: &ClockAdvance,
+        within_slots: bool,
+    ) -> WrongLinks {
+        let [actual, expected] = states.map(|state| self.records(state, clock_advance));
+        self.links.compare(&actual, &expected, within_slots)
     }
 
     /// Masks as little as makes two sets of serial runs agree, and returns the differences that remain.
@@ -235,11 +276,14 @@ impl Normaliser {
         self.is_precise = was_precise && self.disagreement(runs).len() >= differences_before;
         // 4. Mask any other words that differ.
         loop {
-            let pairs = self.pairs(runs);
+            let pairs = self.pairs(runs, Self::normalise);
             if !self.noise.learn(&pairs) {
-                return self.disagreement(runs);
+                break;
             }
         }
+        // 5. Leave out the links that differ.
+        self.forget_unstable_links(runs);
+        self.disagreement(runs)
     }
 
     /// Returns `true` if a Redis key or field expires so soon that it may be gone at the end of a serial run.
@@ -272,24 +316,14 @@ impl Normaliser {
         self.normalise_at(state, clock_advance, state.time)
     }
 
-    /// Returns the number of different identifiers and codes that the masks hide in the compared data.
-    ///
-    /// Masks make two secrets look like one, so this count is the only sign that a run has used a second.
-    pub(crate) fn count_random_values(&self, state: &State, clock_advance: &ClockAdvance) -> usize {
-        let codes_in = |rows: &Rows| -> BTreeSet<String> {
-            let texts: Vec<_> =
-                rows.added().flat_map(Row::all_cells).map(|cell| without_times(&cell.value)).collect();
-            let text = texts.join(" ");
-            // A word of fewer than six characters is not taken for a code, and nor is a measurement such as
-            // `0.01342`.
-            let words = pattern!(r"[\w.+/-]{6,}").find_iter(&text).map(|word| word.as_str().to_owned());
-            words.filter(|word| !word.contains('.') || word.parse::<f64>().is_err()).collect()
-        };
-        let masked = self.normalise(state, clock_advance);
-        let places = masked.places();
-        let compared = state.rows.added().filter(|row| places.contains(&row.place));
-        let unmasked: Vec<_> = compared.filter_map(|row| Some((self.selection.apply(row)?, 1))).collect();
-        codes_in(&unmasked.into()).difference(&codes_in(&masked)).count()
+    /// Returns each compared record that a run has added or changed, or none if there are too many.
+    fn records(&self, state: &State, clock_advance: &ClockAdvance) -> Vec<MaskedRow> {
+        let mut records = Vec::new();
+        self.visit_compared(state, clock_advance, state.time, |stored, masked, count| {
+            let copies = (0..count).take(RECORDS_MAX + 1);
+            records.extend(copies.map(|_| MaskedRow { stored: stored.clone(), masked: masked.clone() }));
+        });
+        if records.len() > RECORDS_MAX { Vec::new() } else { records }
     }
 
     /// Returns `true` if two states are equal once the five-minute steps of their times are shifted by
@@ -308,7 +342,7 @@ impl Normaliser {
         let mut identities = Rows::default();
         for (row, _) in changes.iter() {
             let without_values = Row { cells: Vec::new(), ..row.clone() };
-            identities.add(self.masked(without_values, changes, &self.serial_columns, self.mask), 1);
+            identities.add(self.masked(&without_values, changes, &self.serial_columns, self.mask), 1);
         }
         identities
     }
@@ -316,6 +350,18 @@ impl Normaliser {
     /// Normalises a state whose run is taken to have ended at `end`, in seconds since the Unix epoch.
     fn normalise_at(&self, state: &State, clock_advance: &ClockAdvance, end: f64) -> Rows {
         let mut data = Rows::default();
+        self.visit_compared(state, clock_advance, end, |_, masked, count| data.add(masked, count));
+        data
+    }
+
+    /// Calls `visit` with each compared row as it is stored, with its masked form, and with its count.
+    fn visit_compared(
+        &self,
+        state: &State,
+        clock_advance: &ClockAdvance,
+        end: f64,
+        mut visit: impl FnMut(&Row, Row, i64),
+    ) {
         // The time by which the audit has moved stored times back. An advance without places has only
         // shortened lifetimes.
         let age = if clock_advance.places.is_empty() { Duration::ZERO } else { clock_advance.length };
@@ -348,13 +394,12 @@ impl Normaliser {
                 true => Mask { age, ..self.mask },
                 false => Mask { age, run_end: self.is_precise.then_some(end), ..self.mask },
             };
-            data.add(self.masked(kept, &state.rows, &state.serial_columns, mask), count);
+            visit(&kept, self.masked(&kept, &state.rows, &state.serial_columns, mask), count);
         }
-        data
     }
 
     /// Returns a row with its values and its name masked. `all` is the set of changes to which it belongs.
-    fn masked(&self, row: Row, all: &Rows, serial_columns: &BTreeSet<String>, mask: Mask) -> Row {
+    fn masked(&self, row: &Row, all: &Rows, serial_columns: &BTreeSet<String>, mask: Mask) -> Row {
         // A time that the audit may have moved is not exact, even if serial runs repeat it.
         let is_aged = mask.run_end.is_none() && !mask.age.is_zero();
         let mask_cell = |Cell { column, value }: &Cell| {

@@ -5,7 +5,7 @@
 //! of a lost update: A reads, B commits a write, and A overwrites. That makes a passing trial inconclusive,
 //! and not a failure, because the last write may be meant to win.
 
-use super::noise::VARIES;
+use super::noise::{VARIES, is_readable};
 use super::profile::Profile;
 use crate::job::record::exchange::{Exchange, commits, words_of};
 use crate::job::record::mask::pattern;
@@ -36,10 +36,12 @@ fn masked_numbers(profile: &Profile) -> impl Iterator<Item = (&Row, &String)> {
         }
         old.cells.iter().filter_map(move |Cell { column, value }| {
             let without_noise = masked.as_ref()?.value(column)?;
-            // The digits of times and identifiers are no amounts.
+            // The digits of times, identifiers and encoded data are no amounts.
             let without_times_and_ids = normaliser.mask.text(value);
-            let hides_number = words_of(&without_times_and_ids)
-                .any(|word| word.parse::<u64>().is_ok() && words_of(without_noise).all(|kept| kept != word));
+            let hides_number = is_readable(value)
+                && words_of(&without_times_and_ids).any(|word| {
+                    word.parse::<u64>().is_ok() && words_of(without_noise).all(|kept| kept != word)
+                });
             (without_noise.contains(VARIES) && hides_number && new?.value(column) != Some(value))
                 .then_some((old, column))
         })

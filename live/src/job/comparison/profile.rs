@@ -21,7 +21,7 @@ use crate::job::record::state::{Row, Rows};
 use crate::wire::Answer;
 
 /// The fingerprints of some requests, each with the classes of response that it got when it had an effect.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Fingerprints(BTreeMap<String, BTreeSet<Answer>>);
 
 impl Fingerprints {
@@ -53,19 +53,21 @@ pub(crate) struct SoloBehaviour {
 
 /// The requests with which one trace of a program has changed the data. An instance that has made all the
 /// writes of one such set has done its work.
+#[derive(Clone)]
 pub(crate) struct WriteSet {
     pub(crate) program: Program,
     pub(crate) fingerprints: BTreeSet<String>,
 }
 
 /// A column, key or endpoint and a row in it, named as in a `Difference`.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct NumberId {
     pub(crate) name: String,
     pub(crate) row: String,
 }
 
 /// The summary of a job's serial runs, against which each trial is read.
+#[derive(Clone)]
 pub(crate) struct Profile {
     /// The job alone, and then the instance that follows it. With a rival, two more traces follow for the
     /// order that begins with the rival.

@@ -15,6 +15,7 @@ use serde_json::Value;
 use crate::job::record::state::{Cell, Row};
 
 /// One value of `--only` or `--ignore`.
+#[derive(Clone)]
 struct NamePattern {
     /// The value as the user wrote it.
     value: String,
@@ -22,6 +23,7 @@ struct NamePattern {
 }
 
 /// The data that is compared, as far as the user has chosen it.
+#[derive(Clone)]
 pub(crate) struct Selection {
     /// The values of `--ignore`.
     ignored: Vec<NamePattern>,

@@ -16,6 +16,7 @@ use crate::job::record::{Ending, Program};
 use crate::wire::Answer;
 
 /// One instance of a serial run.
+#[derive(Clone)]
 pub(crate) struct Trace {
     pub(crate) program: Program,
     pub(crate) exchanges: Vec<Exchange>,

@@ -21,11 +21,12 @@ use fencepost_scenarios::internal::job::{Difference, Harm, Job};
 use fencepost_scenarios::storage::Storage;
 
 use super::difference::{differences, excess};
+use super::links::WrongLinks;
 use super::participation::{Participation, TrialInstance, writes};
 use super::profile::Profile;
 use super::rules::{Mismatch, Rule};
-use super::work_split::WorkSplit;
-use crate::job::record::exchange::Server;
+use super::work_split::{WorkSplit, repeated_writes};
+use crate::job::record::exchange::{Exchange, Server};
 use crate::job::record::serial::{ClockAdvance, Order, SerialRun, SerialRuns};
 use crate::job::record::state::Rows;
 use crate::job::record::{Participant, Record, Trial};
@@ -55,8 +56,8 @@ pub(crate) enum Caveat {
     Checked,
     /// The data was right only after further runs.
     Repaired,
-    /// The order has one program both before and after the other.
-    SplitBatch,
+    /// The data was right once the program that consumes the other's records had run again.
+    Drained,
 }
 
 /// The reason why a trial is inconclusive.
@@ -71,13 +72,9 @@ pub(crate) enum Ambiguity {
     PossiblyBenign(Rule),
     /// One of the user's checks fails, and does so after a serial run with as many instances too.
     UnfitCheck,
-    /// The data has a value that was sent only in a call that its idempotency key made the endpoint drop.
-    Undelivered,
-    /// Repeated work has left more random values than a serial run has, as when each instance creates a
-    /// secret and sends it.
+    /// Repeated work has left a second random value where a serial run shares one. For example, each instance creates
+    /// a code, and the endpoint gets one while the job stores the other.
     SecondRandomValue,
-    /// As with [`Caveat::SplitBatch`], except in data that each run writes.
-    SplitBatch,
     /// One program has run between two writes of the other, which may be independent items.
     PendingWork,
     /// An instance has overwritten this masked number after a stale read of it.
@@ -88,7 +85,7 @@ impl Ambiguity {
     /// Returns `true` if the user's checks can settle the ambiguity. They see only the stored data, so they
     /// cannot if it may concern a call or a message.
     pub(crate) fn can_be_checked(&self, differences: &[Difference]) -> bool {
-        !matches!(self, Ambiguity::Undelivered | Ambiguity::SecondRandomValue)
+        *self != Ambiguity::SecondRandomValue
             && differences
                 .iter()
                 .all(|difference| difference.is_stored() || difference.harm == Harm::Unrefused)
@@ -124,6 +121,12 @@ pub(crate) struct Comparison {
     pub(crate) is_equal: bool,
     /// Whether some write is made by fewer instances in the order than in the trial.
     lacks_writes: bool,
+    /// The way in which the trial's instances have shared the writes of the order.
+    work_split: WorkSplit,
+    /// Whether a write that the trial makes more often than the order may have caused the differences.
+    repeats_differing_write: bool,
+    /// The links that differ although the masked data is equal.
+    links: WrongLinks,
     /// The number of the order's instances that succeed.
     successes: usize,
 }
@@ -233,6 +236,31 @@ impl<'c> Classifier<'c> {
         let lacks_writes = !unmatched.is_empty();
         let successes = turns.iter().filter(|turn| turn.has_succeeded()).count();
 
+        let work_split = WorkSplit::of(self.record, &turns, profile);
+
+        // Instances that divide a batch rightly link its items to other runs than a lone instance does.
+        let is_divided = matches!(work_split, WorkSplit::Divided | WorkSplit::Contested);
+        let links = match differences.is_empty() && !is_divided {
+            true => profile.normaliser.wrong_links(
+                [&self.record.state, state],
+                &self.clock_advance,
+                work_split == WorkSplit::Repeated,
+            ),
+            false => WrongLinks::default(),
+        };
+
+        // A write that names no changed place, such as the call of a function, can have changed any.
+        let may_cause_difference = |write: &&Exchange| {
+            let named: Vec<_> =
+                self.data.places().into_iter().filter(|place| write.mentions(place)).collect();
+            named.is_empty()
+                || differences
+                    .iter()
+                    .any(|difference| named.iter().any(|place| place.name == difference.place))
+        };
+        let repeats_differing_write =
+            repeated_writes(self.record, &turns, profile).iter().any(may_cause_difference);
+
         let mismatch = Mismatch {
             trial: self.trial,
             profile,
@@ -243,20 +271,32 @@ impl<'c> Classifier<'c> {
             omitted_instances: self.instances.len() - turns.len(),
             unfinished_instances: self.instances.len() - self.finished_instances().count(),
             // Two instances that divide a batch also make a write that only one makes in the order.
-            repeats_work: lacks_writes && WorkSplit::of(self.record, &turns, profile) == WorkSplit::Repeated,
+            repeats_work: lacks_writes && work_split == WorkSplit::Repeated,
         };
         // The user has said that data named with `--only` matters, so a rule that only guesses does not
         // apply.
         let benign_rule = if is_equal { None } else { mismatch.benign_rule() }
             .filter(|rule| rule.is_certain() || self.job.selected.is_empty());
         let is_equal = is_equal || benign_rule.is_some_and(Rule::is_certain);
-        Comparison { order, omitted, differences, benign_rule, is_equal, lacks_writes, successes }
+        Comparison {
+            order,
+            omitted,
+            differences,
+            benign_rule,
+            is_equal,
+            lacks_writes,
+            work_split,
+            repeats_differing_write,
+            links,
+            successes,
+        }
     }
 
     /// Returns a passing verdict if an order agrees with the trial in data, writes and successes, and omits
     /// only optional instances. Otherwise returns `None`.
     pub(crate) fn pass(&self, comparison: &Comparison) -> Option<Verdict> {
         let agrees = comparison.is_equal
+            && comparison.links.differences.is_empty()
             && !comparison.lacks_writes
             && comparison.successes >= self.successes(Participation::Indeterminate);
         let omits_success =
@@ -279,8 +319,12 @@ impl<'c> Classifier<'c> {
         // 1. The data is right, so the trial has too many writes or successes. The order with the most
         //    successes gives the job the benefit of the doubt.
         let with_equal_data = admissible.iter().filter(|comparison| comparison.is_equal);
-        if let Some(equal) = with_equal_data.max_by_key(|comparison| comparison.successes) {
-            return self.classify_equal(equal, &admissible, serial_runs);
+        let rank = |comparison: &Comparison| (comparison.successes, comparison.links.differences.is_empty());
+        if let Some(equal) = with_equal_data.max_by_key(|comparison| rank(comparison)) {
+            return match self.classify_equal(equal, &admissible, serial_runs) {
+                violation @ Verdict::Violation(_) => violation,
+                milder => self.classify_links(equal).unwrap_or(milder),
+            };
         }
         let has_error = self.has_failed_on_error();
         let closest = self.closest(&admissible, has_error);
@@ -356,9 +400,8 @@ impl<'c> Classifier<'c> {
     fn surplus_successes(&self, orders: &[&Comparison], serial_runs: &SerialRuns) -> Option<Vec<Difference>> {
         let best =
             orders.iter().max_by_key(|comparison| (comparison.successes, comparison.order.programs.len()))?;
-        let work_split = WorkSplit::of(self.record, &self.turns(&best.order, serial_runs), self.profile);
         let is_certain =
-            matches!(work_split, WorkSplit::Repeated | WorkSplit::Undivided) && !self.has_called();
+            matches!(best.work_split, WorkSplit::Repeated | WorkSplit::Undivided) && !self.has_called();
         (is_certain && best.successes < self.successes(Participation::Required))
             .then(|| self.unrefused(Participation::Required, best, serial_runs))
     }
@@ -393,21 +436,25 @@ impl<'c> Classifier<'c> {
         {
             return Verdict::Inconclusive(Ambiguity::SkippedWork, reversed.differences.clone());
         }
-        // Masks make all random values look equal, so the next two cases look at the unmasked ones. The
-        // endpoint got one secret, and the job stored another (`mailed_secret`).
-        if self.record.state.keeps_undelivered() && !self.job.allows_repeated_work {
-            return Verdict::Inconclusive(Ambiguity::Undelivered, Vec::new());
-        }
-        // Each instance used a secret of its own, where serial runs share one (`own_secret`).
-        let random_values = |state| self.profile.normaliser.count_random_values(state, &self.clock_advance);
-        if random_values(&self.record.state) > random_values(&serial_runs[&equal.order].state)
-            && !self.job.allows_repeated_work
-        {
-            return Verdict::Inconclusive(Ambiguity::SecondRandomValue, Vec::new());
-        }
-        let work_split = WorkSplit::of(self.record, &self.turns(&equal.order, serial_runs), self.profile);
-        let repeat = (work_split == WorkSplit::Repeated).then_some(Caveat::Repeat);
+        let repeat = (equal.work_split == WorkSplit::Repeated).then_some(Caveat::Repeat);
         Verdict::Serializable(equal.benign_rule.map(Caveat::Benign).or(repeat))
+    }
+
+    /// Returns the verdict on the links of a trial whose masked data equals that of an order, or `None` if they are
+    /// right or the user accepts their cause.
+    fn classify_links(&self, equal: &Comparison) -> Option<Verdict> {
+        let WrongLinks { differences, is_regrouped } = &equal.links;
+        let differences = Some(differences.clone()).filter(|differences| !differences.is_empty())?;
+        Some(match equal.work_split {
+            WorkSplit::Repeated if self.job.allows_repeated_work => return None,
+            // Each instance has created a value of its own (`own_secret`, `mailed_secret`).
+            WorkSplit::Repeated => Verdict::Inconclusive(Ambiguity::SecondRandomValue, differences),
+            // Instances of one program may only have taken each other's items.
+            _ if *is_regrouped && !self.job.has_rival() && self.job.selected.is_empty() => {
+                Verdict::Inconclusive(Ambiguity::PossiblyBenign(Rule::Regrouped), differences)
+            }
+            _ => Verdict::Violation(differences),
+        })
     }
 
     /// Decides a trial in which more instances succeed than in any order with the same data.
@@ -424,11 +471,7 @@ impl<'c> Classifier<'c> {
         // instances has all the writes.
         let with_equal_data = others.iter().filter(|other| other.is_equal);
         let longest = with_equal_data.max_by_key(|other| other.order.programs.len());
-        let work_split = WorkSplit::of(
-            self.record,
-            &self.turns(&longest.unwrap_or(&equal).order, serial_runs),
-            self.profile,
-        );
+        let work_split = longest.unwrap_or(&equal).work_split;
         // Whether there are too many successes even among the instances that made all their writes.
         let has_done_all = equal.successes < self.successes(Participation::Required);
         let differences = self.unrefused(
@@ -529,7 +572,7 @@ fn due_again<'c>(equal: &Comparison, others: &[&'c Comparison]) -> Option<&'c Co
 ///
 /// Whichever of two rivals goes first then wins, and the other writes nothing. Both have written in the
 /// trial, so one write has been replaced. For example, two users book one seat, and both are told that they
-/// have it.
+/// have it. A repeated write to other data, such as the creation of a counter, says nothing about that seat.
 fn replaced_rival<'c>(
     equal: &Comparison,
     others: &[&'c Comparison],
@@ -537,7 +580,9 @@ fn replaced_rival<'c>(
 ) -> Option<&'c Comparison> {
     let mut swapped = Order::of(&equal.order.programs);
     swapped.programs[earlier..].reverse();
-    others.iter().copied().find(|other| other.order == swapped && !other.is_equal && other.lacks_writes)
+    others.iter().copied().find(|other| {
+        other.order == swapped && !other.is_equal && other.lacks_writes && other.repeats_differing_write
+    })
 }
 
 /// Labels each wrong number as a lost or a doubled change, and sorts the differences by importance.

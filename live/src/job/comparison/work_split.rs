@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use super::participation::{WriteAttempts, write_attempts};
 use super::profile::Profile;
 use crate::job::record::Record;
+use crate::job::record::exchange::Exchange;
 use crate::job::record::serial::SerialRun;
 
 /// The way in which a trial's instances have shared the writes of a serial run.
@@ -26,11 +27,31 @@ pub(crate) enum WorkSplit {
     Contested,
 }
 
+/// Returns the effective writes of a trial beyond those of `turns`, the instances of a serial order.
+pub(crate) fn repeated_writes<'r>(
+    record: &'r Record,
+    turns: &[&SerialRun],
+    profile: &Profile,
+) -> Vec<&'r Exchange> {
+    let mut allowances = BTreeMap::<&String, i64>::new();
+    for turn in turns {
+        for write in write_attempts(&turn.exchanges.iter().collect::<Vec<_>>(), profile).written {
+            *allowances.entry(&write.id.fingerprint).or_default() += 1;
+        }
+    }
+    let writes = (0..record.instances.len())
+        .flat_map(|instance| write_attempts(&record.of(instance), profile).written);
+    let is_beyond = |write: &&'r Exchange| {
+        let allowance = allowances.entry(&write.id.fingerprint).or_default();
+        *allowance -= 1;
+        *allowance < 0
+    };
+    writes.filter(is_beyond).collect()
+}
+
 impl WorkSplit {
     /// Compares the writes of a trial with those of `turns`, the instances of a serial order.
     pub(crate) fn of(record: &Record, turns: &[&SerialRun], profile: &Profile) -> WorkSplit {
-        // For each fingerprint, the effective writes of the serial order less those of the trial.
-        let mut balances = BTreeMap::<_, i64>::new();
         // A successful run can have rejected writes too, as when a loop ends with an `UPDATE` that matches no
         // row.
         let mut usual_rejections = Vec::new();
@@ -38,9 +59,7 @@ impl WorkSplit {
         for turn in turns {
             let exchanges: Vec<_> = turn.exchanges.iter().collect();
             let WriteAttempts { written, rejected } = write_attempts(&exchanges, profile);
-            for write in &written {
-                *balances.entry(&write.id.fingerprint).or_default() += 1;
-            }
+
             if turn.has_succeeded() {
                 usual_rejections.extend(rejected.iter().map(|write| &write.id.fingerprint));
             }
@@ -49,13 +68,11 @@ impl WorkSplit {
         let (mut most_trial_writes, mut is_contested) = (0, false);
         for instance in 0..record.instances.len() {
             let WriteAttempts { written, rejected } = write_attempts(&record.of(instance), profile);
-            for write in &written {
-                *balances.entry(&write.id.fingerprint).or_default() -= 1;
-            }
+
             is_contested |= rejected.iter().any(|write| !usual_rejections.contains(&&write.id.fingerprint));
             most_trial_writes = most_trial_writes.max(written.len());
         }
-        if balances.values().any(|balance| *balance < 0) {
+        if !repeated_writes(record, turns, profile).is_empty() {
             WorkSplit::Repeated
         } else if most_trial_writes >= most_serial_writes {
             WorkSplit::Undivided

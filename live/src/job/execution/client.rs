@@ -17,6 +17,9 @@ use crate::wire::http::{Parsed, Parser};
 const RESPONSE_MAX: usize = 4 << 20;
 /// The characters of a response that a report quotes.
 const EXCERPT_WIDTH: usize = 300;
+/// The bytes of the longest body that is quoted. Its secrets can be found only by searching all of it, which for a
+/// framework's debug page would take longer than the run.
+const QUOTED_BODY_MAX: usize = 32 << 10;
 /// The silence after which a response that has begun counts as complete, even if the connection stays open.
 const BODY_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -61,7 +64,7 @@ pub(crate) fn ending_of(response: Option<&Parsed>) -> Ending {
 /// Returns the status and the start of the body, on one line.
 pub(crate) fn excerpt_of(Parsed { start, text, .. }: &Parsed, secrets: &Secrets) -> String {
     // Cutting or reflowing the text could change a secret, or separate it from its label.
-    let mut body = text.clone();
+    let mut body = if text.len() > QUOTED_BODY_MAX { String::new() } else { text.clone() };
     secrets.clone().redact_all(vec![&mut body]);
     // Only the text of an HTML error page is of use.
     if body.trim_start().starts_with('<') {

@@ -78,6 +78,7 @@ pub(crate) fn has_placeholders(job: &Job) -> bool {
 }
 
 /// The values and the session of one instance, as a client of a service.
+#[derive(Clone)]
 pub(crate) struct Identity {
     /// The value of `{{instance}}`: 1 or 2.
     number: usize,

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use super::run::{Halt, QUIET, Run, Until};
 use super::testbed::Testbed;
 use crate::job::comparison::normaliser::Normaliser;
+use crate::job::record::Program;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::serial::{ClockAdvance, Order, SerialRun};
 use crate::job::record::state::State;
@@ -20,6 +21,9 @@ use crate::job::runner::{Abort, Purpose};
 /// this only a request with a new fingerprint is observed.
 const OBSERVED_MAX: usize = 100;
 
+/// The number of requests, or of changed rows, after which repeated runs end. One more run as large as all before it
+/// must still be within the limits on both.
+const REPEATED_SIZE_MAX: usize = 4_000;
 /// The time for which the data is watched after the responses of a service.
 const LATE_WORK_MAX: Duration = Duration::from_secs(3);
 /// The interval at which the data is read during that time.
@@ -37,8 +41,44 @@ pub(crate) fn run_serially(
         return Ok(turns);
     };
     // The run was ended before the service had finished. This run and all later ones must wait longer.
-    testbed.quiet += delay + QUIET;
+    testbed.pace.quiet += delay + QUIET;
     run_once(testbed, order, purpose)
+}
+
+/// Runs programs one after the other until `is_enough` says so of the results so far, or until the data or the number
+/// of requests nears the limits of a run. The user's checks are not run.
+pub(crate) fn run_repeatedly(
+    testbed: &mut Testbed<'_>,
+    programs: &[Program],
+    starts_early: bool,
+    is_enough: impl Fn(&[SerialRun]) -> bool,
+) -> Result<Vec<SerialRun>, Abort> {
+    let (mut run, mut turns) = (Run::new(testbed, None, false)?, Vec::<SerialRun>::new());
+    let mut next = programs.first().map(|program| run.add(*program, 0));
+    while let Some(index) = next {
+        next = programs.get(index + 1).map(|program| run.add(*program, (index + 1) % 2));
+        // The next process gets as far as its first request meanwhile, which saves most of its time.
+        if let Some(early) = next.filter(|next| starts_early && !run.is_service(*next)) {
+            run.start(index)?;
+            run.start(early)?;
+        }
+        run.complete(&[index])?;
+        let state = run.settled_state()?;
+        state.rows.learn_secrets(run.testbed.secrets);
+        turns.push(SerialRun {
+            state,
+            exchanges: sent(&run, index),
+            ending: run.ending(index).cloned(),
+            ..SerialRun::default()
+        });
+
+        let requests: usize = turns.iter().map(|turn| turn.exchanges.len()).sum();
+        if is_enough(&turns) || requests.max(turns[index].state.rows.iter().count()) > REPEATED_SIZE_MAX {
+            break;
+        }
+    }
+    run.finish(0)?;
+    Ok(turns)
 }
 
 /// Resets the data, and runs an order.

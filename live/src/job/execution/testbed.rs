@@ -7,12 +7,13 @@
 //! The [`Testbed`] also starts every process of the job, with variables that lead to the proxies of one
 //! *client*. Each client has its own proxies, which is how the gate knows the instance that sent a request.
 
+pub(crate) mod copy;
 mod fix;
 mod service;
 
 use std::rc::Rc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::internal::job::{Actor, Job, Trigger};
@@ -40,6 +41,17 @@ use crate::process::{self, poll};
 /// The least time limit for `--setup`, which may run many migrations.
 const SETUP_TIMEOUT: Duration = Duration::from_secs(300);
 
+/// The timing that the runs so far have shown a job to need.
+#[derive(Clone, Copy)]
+pub(crate) struct Pace {
+    /// The time without a request after which a service has finished, if it works on after its response.
+    pub(crate) quiet: Duration,
+    /// For each program that never exits, the time without a change after which it has finished.
+    pub(crate) settles_after: [Option<Duration>; 2],
+    /// Whether the processes of a run can start together, and wait at their first request.
+    pub(crate) starts_together: bool,
+}
+
 /// The environment in which instances run, and the knowledge about running them that outlasts one run.
 pub(crate) struct Testbed<'a> {
     pub(crate) job: &'a Job,
@@ -48,20 +60,21 @@ pub(crate) struct Testbed<'a> {
     services: [Option<Rc<Host>>; CLIENTS],
     pub(crate) servers: Servers,
     pub(crate) mask: Mask,
-    /// The time without a request after which a service has finished, if it works on after its response.
-    pub(crate) quiet: Duration,
-    /// For each program that never exits, the time without a change after which it has finished.
-    pub(crate) settles_after: [Option<Duration>; 2],
-    /// Whether the processes of a trial can start together, and wait at their first request.
-    pub(crate) starts_together: bool,
+    pub(crate) pace: Pace,
     /// Whether the job has notified a channel whose name is computed, so that its messages are unknown.
     pub(crate) has_unknown_channel: bool,
     /// The values of the placeholders for the job and for its rival.
     identities: [Identity; 2],
     /// Whether both get the first of those identities.
     pub(crate) is_equal: bool,
-    /// The runs whose data is part of the prepared data.
-    first_runs: Option<Order>,
+    /// The runs whose data is part of the prepared data, and the value of `is_equal` during them.
+    first_runs: Option<(Order, bool)>,
+    /// Whether its prepared data is a copy of another testbed's, which it cannot prepare again.
+    is_copy: bool,
+    /// Whether the user has been told that a further set of servers could not be used.
+    pub(crate) has_lost_lane: bool,
+    /// The end of the audit's budget.
+    pub(crate) deadline: Option<Instant>,
     /// Whether the database's URL has `sslmode=disable`, for a driver that requires TLS without it.
     pub(crate) refuses_tls_in_url: bool,
     /// The secrets that are known so far. The data, and the responses of a service, add to them.
@@ -83,19 +96,31 @@ impl<'a> Testbed<'a> {
         operator: &'a Operator<'a>,
         secrets: &'a mut Secrets,
     ) -> Result<Testbed<'a>, Error> {
+        Ok(Testbed::on(Servers::start(job)?, job, schemas, guard, operator, secrets))
+    }
+
+    fn on(
+        servers: Servers,
+        job: &'a Job,
+        schemas: &'a [Schema],
+        guard: &'a Guard,
+        operator: &'a Operator<'a>,
+        secrets: &'a mut Secrets,
+    ) -> Testbed<'a> {
         let testbed = Testbed {
             job,
             schemas,
             services: Default::default(),
-            servers: Servers::start(job)?,
+            servers,
             mask: Mask::new(),
-            quiet: Duration::ZERO,
-            settles_after: [None; 2],
-            starts_together: true,
+            pace: Pace { quiet: Duration::ZERO, settles_after: [None; 2], starts_together: true },
             has_unknown_channel: false,
             identities: [1, 2].map(Identity::new),
             is_equal: false,
             first_runs: None,
+            is_copy: false,
+            has_lost_lane: false,
+            deadline: None,
             refuses_tls_in_url: false,
             secrets,
             patch: None,
@@ -106,7 +131,7 @@ impl<'a> Testbed<'a> {
         for port in testbed.servers.ports.iter().flatten() {
             guard.admit_port(*port);
         }
-        Ok(testbed)
+        testbed
     }
 
     /// Prepares the data, and learns its secrets even if that fails, because the error can quote them.
@@ -132,13 +157,16 @@ impl<'a> Testbed<'a> {
     pub(crate) fn start_from(&mut self, first_runs: Order) -> Result<(), Error> {
         // If the new runs continue the earlier ones, only the rest is run. Otherwise the data is prepared
         // again.
-        let done = self.first_runs.as_ref().map_or(&[][..], |order| &order.programs);
-        let missing = first_runs.programs.strip_prefix(done).map(Order::of);
+        let missing = match &self.first_runs {
+            Some((_, was_equal)) if *was_equal != self.is_equal => None,
+            Some((done, _)) => first_runs.programs.strip_prefix(&done.programs[..]).map(Order::of),
+            None => Some(first_runs.clone()),
+        };
         if missing.is_none() {
             self.prepare()?;
         }
         self.serial(missing.as_ref().unwrap_or(&first_runs), Purpose::Compare).map_err(Abort::into_error)?;
-        self.first_runs = Some(first_runs);
+        self.first_runs = Some((first_runs, self.is_equal));
         Ok(self.servers.save()?)
     }
 
@@ -208,9 +236,14 @@ impl<'a> Testbed<'a> {
         Ok(Host::spawn(name, command, self.guard)?)
     }
 
-    /// Returns `true` if the user has interrupted the audit, or the guard has halted it at a connection.
+    /// Returns `true` if the user has interrupted the audit, the guard has halted it at a connection, or the budget
+    /// has ended.
     pub(crate) fn is_stopped(&self) -> bool {
-        self.operator.stop.load(Ordering::Relaxed) || self.guard.is_halted()
+        self.operator.stop.load(Ordering::Relaxed) || self.guard.is_halted() || self.is_out_of_budget()
+    }
+
+    pub(crate) fn is_out_of_budget(&self) -> bool {
+        self.deadline.is_some_and(|deadline| Instant::now() > deadline)
     }
 
     pub(crate) fn service(&self, client: usize) -> Option<Rc<Host>> {
@@ -247,9 +280,9 @@ impl<'a> Testbed<'a> {
         Ok(self.servers.save()?)
     }
 
-    /// Returns to the prepared data, with every service running. With `skips_ids`, sequences skip some IDs,
-    /// as a warm-up needs.
-    pub(crate) fn reset(&mut self, skips_ids: bool) -> Result<(), Error> {
+    /// Returns to the prepared data, with every service running. For a warm-up, sequences skip some IDs, and all
+    /// tables are read.
+    pub(crate) fn reset(&mut self, is_warm_up: bool) -> Result<(), Error> {
         // The audit starts again once the user has answered, so further runs would be wasted.
         if !self.guard.questions().is_empty() {
             return Err(Error::Interrupted);
@@ -265,13 +298,20 @@ impl<'a> Testbed<'a> {
         self.start_services()?;
         // Restoring rows cannot undo a change to the schema.
         if !self.servers.restore()? {
+            // The setup may write files, which the instances on other servers are using.
+            if self.is_copy {
+                return Err(Error::Refused("the job changes its schema".to_owned()));
+            }
             self.load_schemas()?;
             self.set_up()?;
-            if let Some(first_runs) = self.first_runs.take() {
+            if let Some((first_runs, _)) = self.first_runs.take() {
                 self.start_from(first_runs)?;
             }
         }
-        Ok(self.servers.begin_run(skips_ids)?)
+        if let Some(tables) = &mut self.servers.tables {
+            tables.watch.is_selective = !is_warm_up;
+        }
+        Ok(self.servers.begin_run(is_warm_up)?)
     }
 
     /// Waits until a process reaches its goal or exits with 0. Returns `false` if it does neither in time.

@@ -11,11 +11,12 @@
 //! lost-response  The request takes effect, but A gets no response. A ends, its lease expires, and B runs.
 //! ```
 //!
-//! A schedule without a stop is *lockstep*: A and B take turns, request by request.
+//! A schedule without a stop is *lockstep*: A and B take turns, request by request. One with *switches* takes turns
+//! from its stop on.
 
 use std::time::{Duration, Instant};
 
-use fencepost_scenarios::internal::job::{Condition, Schedule};
+use fencepost_scenarios::internal::job::{Condition, Schedule, Switches};
 
 use super::run::{Halt, Run, STUCK_AFTER, Until};
 use super::testbed::Testbed;
@@ -54,13 +55,14 @@ pub(crate) fn run_trial(
     // An instance that started early would compare a stored time with a stale reading of its clock.
     let stores_times =
         profile.trace(experiment.schedule).holds.iter().any(|hold| hold.stores_time && hold.to.is_some());
-    let starts_together =
-        testbed.starts_together && experiment.real_wait.is_zero() && (!stores_times || experiment.is_brief);
+    let starts_together = testbed.pace.starts_together
+        && experiment.real_wait.is_zero()
+        && (!stores_times || experiment.is_brief);
     let mut trial = attempt(testbed, profile, experiment, starts_together)?;
     if trial.is_none() && starts_together {
         trial = attempt(testbed, profile, experiment, false)?;
         // If this attempt has worked, the job cannot bear an early start, and later trials do without it.
-        testbed.starts_together = trial.is_none();
+        testbed.pace.starts_together = trial.is_none();
     }
     Ok(trial)
 }
@@ -146,7 +148,7 @@ impl Script<'_, '_> {
     /// Runs the instances as the schedule says. Returns `false` if A did not reach its stop, or had no
     /// session to end.
     fn play(&mut self) -> Result<bool, Abort> {
-        let Some(index) = self.schedule.stop else { return self.lockstep().map(|()| true) };
+        let Some(index) = self.schedule.stop else { return self.lockstep([A, B]).map(|()| true) };
         let request = &self.trace.exchanges[index];
         if !self.reach(&request.id)? {
             return Ok(false);
@@ -154,7 +156,13 @@ impl Script<'_, '_> {
         match self.schedule.condition {
             Condition::Kill => self.run.kill(A),
             Condition::LostResponse => self.finish_after_lost_response()?,
-            _ => return self.interleave(index),
+            _ => {
+                return match self.schedule.switches {
+                    Switches::None => self.interleave(index),
+                    Switches::Lockstep => self.lockstep([B, A]).map(|()| true),
+                    Switches::Turns(turns) => self.take_turns(turns).map(|()| true),
+                };
+            }
         }
         if self.experiment.has_waiter {
             return self.wait_out_lease().map(|()| true);
@@ -179,8 +187,9 @@ impl Script<'_, '_> {
 
     /// Grants one request of each instance in turn, until one ends or has to wait. Then both run to their
     /// ends.
-    fn lockstep(&mut self) -> Result<(), Abort> {
-        let mut started = None;
+    fn lockstep(&mut self, instances: [usize; 2]) -> Result<(), Abort> {
+        // If A has already sent requests, its lease may be running.
+        let mut started = self.schedule.stop.map(|_| Instant::now());
         // Workers would take turns at polling for ever, so their turns end with the last request that has an
         // effect.
         let workers = self.profile.traces.iter().filter(|trace| trace.is_worker);
@@ -189,17 +198,40 @@ impl Script<'_, '_> {
             .max();
         // Each of the two instances gets one turn for each request up to that one.
         let turns = last_effect.map_or(usize::MAX, |index| 2 * index + 2);
-        for instance in [A, B].into_iter().cycle().take(turns) {
+        for instance in instances.into_iter().cycle().take(turns) {
             if self.run.advance(instance, Until::Step)? != Halt::Arrived {
                 break;
             }
             started.get_or_insert_with(Instant::now);
         }
+        self.note_turns_since(started);
+        self.run.complete(&[A, B])
+    }
+
+    /// Lets B, A and B again send some requests each, or as many as they can. Then both run to their ends.
+    fn take_turns(&mut self, turns: [u8; 3]) -> Result<(), Abort> {
+        let (started, mut instances) = (Instant::now(), [B, A]);
+        for count in turns.into_iter().take_while(|count| *count > 0) {
+            for _ in 0..count {
+                if self.run.advance(instances[0], Until::Step)? != Halt::Arrived {
+                    break;
+                }
+            }
+            instances.reverse();
+        }
+        // The other instance stays paused meanwhile, and may hold a lease.
+        self.run.advance(instances[0], Until::End)?;
+        self.note_turns_since(Some(started));
+        instances.reverse();
+        self.run.complete(&instances)
+    }
+
+    /// Notes the time by which taking turns has made the instances slower than a lone one.
+    fn note_turns_since(&mut self, started: Option<Instant>) {
         let first_and_last = self.trace.exchanges.first().zip(self.trace.exchanges.last());
         let solo_time = first_and_last.and_then(|(first, last)| Some(last.granted? - first.granted?));
         let delay = started.map(|start| start.elapsed().saturating_sub(solo_time.unwrap_or_default()));
         self.note_delay(delay.unwrap_or_default());
-        self.run.complete(&[A, B])
     }
 
     /// Notes whether the audit has delayed A for so long that its lease may have expired in real time. Damage

@@ -334,7 +334,7 @@ impl<'r> History<'r> {
                     .filter(holds_locks)
                     .find(|other| other.is_rival_of(victim))?;
                 // The server must have said so too, because a lock's timeout looks the same.
-                victim.sent.response.to_lowercase().contains("deadlock").then_some(Race {
+                victim.sent.is_deadlock_victim().then_some(Race {
                     anomaly: Anomaly::Deadlock,
                     read: other,
                     write: victim,

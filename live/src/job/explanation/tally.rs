@@ -128,7 +128,7 @@ fn remark(caveat: Caveat) -> &'static str {
         Caveat::Repeat => "the work was repeated with the same result",
         Caveat::Checked => "only your checks decided",
         Caveat::Repaired => "later runs finished the work",
-        Caveat::SplitBatch => "one program ran between two items of the other",
+        Caveat::Drained => "the data was right after one more run of the consumer",
         Caveat::Benign(rule) => symptom(rule),
     }
 }

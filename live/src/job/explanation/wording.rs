@@ -27,10 +27,6 @@ pub(crate) fn explain_ambiguity(ambiguity: &Ambiguity, differences: &[Difference
         Ambiguity::RepeatedWork => "Two instances did the same piece of work and left the data of one. If that sells or grants something \
                                 twice, it is a race. If the work is idempotent, add --allow repeated-work."
             .to_owned(),
-        Ambiguity::Undelivered => "Two instances sent different values under one idempotency key. The endpoint acted on the first, but the \
-                               job stored the other. Store the value only if there is none, and send the stored one. If the \
-                               difference is harmless, add --allow repeated-work."
-            .to_owned(),
         Ambiguity::PossiblyBenign(Rule::Overtaken) => format!(
             "B did a later item before A did its own, and the data depends on that order. If that is harmless, add {}. \
              If it matters, add {}.",
@@ -52,11 +48,6 @@ pub(crate) fn explain_ambiguity(ambiguity: &Ambiguity, differences: &[Difference
                                      runs share one. Store the value only if there is none, and use the stored one. If the difference \
                                      is harmless, add --allow repeated-work."
             .to_owned(),
-        Ambiguity::SplitBatch => format!(
-            "One program seems to have run between two items of the other, which no serial run shows. If the difference is \
-             harmless, add {}.",
-            flags_for(Setting::Ignore, differences.iter().map(|difference| &difference.name)),
-        ),
         Ambiguity::PendingWork => "One program ran between two writes of the other, which no serial run shows. If those \
                                writes belong together, put them in one transaction. If they are independent, audit one at a time."
             .to_owned(),

@@ -285,6 +285,11 @@ impl Exchange {
         self.summary.answer == Answer::Error && !self.rolls_back() && self.response != NO_RESPONSE
     }
 
+    /// Returns `true` if the server has refused it to end a deadlock.
+    pub(crate) fn is_deadlock_victim(&self) -> bool {
+        self.is_error() && self.response.to_lowercase().contains("deadlock")
+    }
+
     fn rolls_back(&self) -> bool {
         self.server.is_database() && self.id.fingerprint.starts_with("rollback")
     }

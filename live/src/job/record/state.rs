@@ -233,9 +233,6 @@ pub(crate) struct State {
     /// The remaining time of each Redis key or field that expires.
     pub(crate) lifetimes: BTreeMap<String, Duration>,
     pub(crate) session_locks: Vec<SessionLock>,
-    /// The values that an endpoint has dropped: those of a repeated call, which the first call with the same
-    /// idempotency key lacked.
-    pub(crate) undelivered: Vec<String>,
 }
 
 impl State {
@@ -243,17 +240,5 @@ impl State {
     pub(crate) fn add_sent(&mut self, server: Server, name: String, body: &str) {
         let key = vec![Cell::new("body", body)];
         self.rows.add(Row { place: Place { server, name }, key, cells: Vec::new() }, 1);
-    }
-
-    /// Returns `true` if a row or a key has one of the undelivered values, as when the job stores a code that
-    /// it believes it has mailed. The comparison alone would miss that, because it masks random values.
-    pub(crate) fn keeps_undelivered(&self) -> bool {
-        let stored = self.rows.added().filter(|row| row.place.server.is_store());
-        let mut texts =
-            stored.flat_map(|row| row.all_cells().map(|cell| &cell.value).chain([&row.place.name]));
-        texts.any(|text| {
-            text.split(|letter: char| !letter.is_ascii_alphanumeric())
-                .any(|word| self.undelivered.iter().any(|value| value == word))
-        })
     }
 }

@@ -103,6 +103,7 @@ impl Calibration {
         let learn = |traces: Vec<Trace>| {
             let mut normaliser = Normaliser::new(mask, job, &traces, &serial_runs, &server_info);
             let unstable = normaliser.reconcile([&control_runs, &serial_runs]);
+            normaliser.learn_links([&control_runs, &serial_runs]);
             (Profile::new(traces, normaliser, &serial_runs), unstable)
         };
         // Finding the locks takes a profile, and locks are left out of the comparison, which changes that

@@ -1,7 +1,7 @@
 //! Decides one experiment, in up to three steps. The search adds the [`Outcome`] to its condition's tally.
 //!
 //! 1. `attempt` runs a trial and has it judged, adding the serial runs that the comparison asks for.
-//! 2. If a fault has left work undone, `decide_after_recovery` judges the data again after further runs. A
+//! 2. If work was left undone, `decide_after_recovery` judges the data again after further runs. A
 //!    task that a queue delivers again after a kill is therefore not called lost.
 //! 3. `confirm` repeats a failure, so that chance, unstable data or skipped time accuses no correct job.
 
@@ -12,7 +12,7 @@ use fencepost_scenarios::internal::job::{Condition, Difference, Finding, Harm, S
 use super::{Scope, Search};
 use crate::job::comparison::crash::crash_of;
 use crate::job::comparison::judge;
-use crate::job::comparison::participation::has_left_work;
+use crate::job::comparison::participation::{has_left_work, writes};
 use crate::job::comparison::time_limit::is_cut_short;
 use crate::job::comparison::verdict::{Ambiguity, Caveat, Verdict};
 use crate::job::explanation::tally::Outcome;
@@ -39,7 +39,7 @@ const STABLE_RUNS_MIN: usize = 2;
 /// The result of one trial, before any confirmation.
 pub(super) struct JudgedTrial {
     pub(super) outcome: Outcome,
-    /// Whether a fault has left work undone, which a later run may pick up.
+    /// Whether an instance has left work undone, which a later run may pick up.
     may_heal: bool,
 }
 
@@ -202,8 +202,17 @@ impl Search<'_> {
             Verdict::Serializable(_) => false,
         };
         let has_fault = !matches!(schedule.condition, Condition::Order | Condition::Wait);
-        let may_heal =
-            is_undone && has_fault && !trial.notes.is_stuck && has_left_work(record, &self.profile);
+        // Without a fault, only an instance that has written nothing can have left its item to a later run.
+        let has_given_up = |instance| writes(&record.of(instance), &self.profile).is_empty();
+        let is_pending = match has_fault {
+            true => has_left_work(record, &self.profile),
+            false => {
+                matches!(verdict, Verdict::Violation(_))
+                    && !self.job.has_rival()
+                    && [A, B].into_iter().any(has_given_up)
+            }
+        };
+        let may_heal = is_undone && is_pending && !trial.notes.is_stuck;
         if !matches!(verdict, Verdict::Serializable(_)) {
             self.suspects.insert(schedule.to_string(), record.clone());
         }
@@ -231,7 +240,7 @@ impl Search<'_> {
         let short_lease = expiry.and_then(|lease| lease.length).filter(|length| *length <= SHORT_LEASE);
         let real_wait = short_lease.or(timer).map_or(Duration::ZERO, |length| length + WAIT_MARGIN);
         // The test of a fix saves the repetition, unless only a real wait can show that the lease fires.
-        if matches!(self.scope, Scope::Decisive(_)) && real_wait.is_zero() {
+        if matches!(self.scope, Scope::Fix(_)) && real_wait.is_zero() {
             return Ok(Outcome::Failed(first));
         }
         // A result that cannot change the exit code is only checked for unstable data.

@@ -38,8 +38,8 @@ impl Search<'_> {
     /// The list is empty if the condition does not arise there, as for `expiry` without a lease.
     pub(crate) fn experiments(&mut self, schedule: Schedule) -> Result<Option<Vec<Experiment>>, Abort> {
         let with_expiry = |expiry| Experiment::new(schedule, expiry);
-        let last = self.profile.trace(schedule).exchanges.len().saturating_sub(1);
-        let stop = match (schedule.condition, schedule.stop) {
+
+        match (schedule.condition, schedule.stop) {
             (Condition::Expiry, Some(stop)) => {
                 let Some(leases) = self.leases(schedule, stop)? else { return Ok(None) };
                 return Ok(Some(leases.into_iter().map(|lease| with_expiry(Some(lease))).collect()));
@@ -51,11 +51,10 @@ impl Search<'_> {
                 }
                 return Ok(Some(experiments));
             }
-            (Condition::Kill, Some(stop)) => stop,
-            // The request takes effect, so A holds what it would hold at the next stop.
-            (Condition::LostResponse, Some(stop)) => last.min(stop + 1),
-            _ => return Ok(Some(vec![with_expiry(None)])),
-        };
+            _ => {}
+        }
+        let Some(stop) = self.stop_of_crash(schedule) else { return Ok(Some(vec![with_expiry(None)])) };
+
         let experiment = with_expiry(self.lease_left_behind(schedule, stop)?);
         let has_expiring_lock =
             self.profile.trace(schedule).timed_holds(stop).any(|hold| hold.is_lock() && !hold.stores_time);
@@ -75,6 +74,17 @@ impl Search<'_> {
         Ok(Some(vec![experiment]))
     }
 
+    /// Returns the stop at which A holds what it leaves behind, or `None` if it does not crash in this schedule.
+    pub(super) fn stop_of_crash(&self, schedule: Schedule) -> Option<usize> {
+        let last = self.profile.trace(schedule).exchanges.len().saturating_sub(1);
+        match schedule.condition {
+            Condition::Kill => schedule.stop,
+            // The request takes effect, so A holds what it would hold at the next stop.
+            Condition::LostResponse => Some(last.min(schedule.stop? + 1)),
+            _ => None,
+        }
+    }
+
     /// Returns the longest lease that A holds at a stop, if its database session has a timeout. One long
     /// pause then ends both the lease and the session.
     fn lease_lost_with_session(&mut self, schedule: Schedule, stop: usize) -> Result<Option<Expiry>, Abort> {
@@ -87,17 +97,24 @@ impl Search<'_> {
 
     /// Returns the time after which the next run should be able to do the work of an instance that has
     /// crashed.
-    ///
-    /// That is the longest advance that has let a rival in, or else the shortest known lifetime of a record
-    /// that the job releases. A marker such as "sent today", which even a complete run leaves behind, is not
-    /// waited for: its expiry would make the work due again.
     fn lease_left_behind(&mut self, schedule: Schedule, stop: usize) -> Result<Option<Expiry>, Abort> {
-        let mut expiries = self.profile.trace(schedule).expiries(stop);
-        let clock_advances = advances_of(&expiries);
-        expiries.retain(|expiry| !expiry.is_marker);
-        if !expiries.is_empty() && !self.leases.contains_key(&clock_advances) {
+        let expiries = self.profile.trace(schedule).expiries(stop);
+        if expiries.iter().any(|expiry| !expiry.is_marker)
+            && !self.leases.contains_key(&advances_of(&expiries))
+        {
             self.leases(schedule, stop)?;
         }
+        Ok(self.known_lease(schedule, stop))
+    }
+
+    /// Returns the longest advance at a stop that has let a rival in so far, or else the shortest known lifetime of a
+    /// record that the job releases.
+    ///
+    /// A marker such as "sent today", which even a complete run leaves behind, does not count: its expiry would make
+    /// the work due again.
+    pub(super) fn known_lease(&self, schedule: Schedule, stop: usize) -> Option<Expiry> {
+        let mut expiries = self.profile.trace(schedule).expiries(stop);
+        expiries.retain(|expiry| !expiry.is_marker);
         let proven: Vec<Duration> = self
             .leases
             .values()
@@ -106,9 +123,9 @@ impl Search<'_> {
             .map(|clock_advance| clock_advance.length)
             .collect();
         let lease = expiries.iter().rfind(|expiry| proven.contains(&expiry.clock_advance.length));
-        Ok(lease
+        lease
             .or_else(|| expiries.iter().find(|expiry| expiry.is_released && expiry.length.is_some()))
-            .cloned())
+            .cloned()
     }
 
     /// Returns the rival's behaviour at a stop if no time passes, or `None` if the stop cannot be reached.

@@ -10,6 +10,7 @@ use fencepost_scenarios::internal::job::{Condition, Schedule};
 use super::later_runs::has_later_path;
 use crate::job::comparison::profile::Profile;
 use crate::job::comparison::trace::Trace;
+use crate::job::record::state::Place;
 use crate::job::record::{JOB, RIVAL};
 
 /// The number of passes at the start of a loop that are tested. The last pass is tested too.
@@ -52,15 +53,7 @@ pub(crate) fn sample(trace: &Trace) -> Vec<usize> {
 /// another way.
 pub(crate) fn stages(profile: &Profile, has_rival: bool) -> Vec<Stage<'_>> {
     let [job_again, rival_again] = [JOB, RIVAL].map(|program| has_later_path(profile, program));
-    let job_first = Schedule {
-        condition: Condition::Order,
-        stop: None,
-        is_swapped: false,
-        is_later_run: false,
-        overlaps: false,
-        is_equal: false,
-        has_run: [false; 2],
-    };
+    let job_first = Schedule::LOCKSTEP;
     let bases = [
         Some(job_first),
         has_rival.then_some(Schedule { is_swapped: true, ..job_first }),
@@ -68,6 +61,17 @@ pub(crate) fn stages(profile: &Profile, has_rival: bool) -> Vec<Stage<'_>> {
         rival_again.then_some(Schedule { is_swapped: true, is_later_run: true, ..job_first }),
     ];
     bases.into_iter().flatten().map(|base| Stage { base, trace: profile.trace(base) }).collect()
+}
+
+/// Returns the stops that follow the last read of some data before the first write to it. Most races are there.
+fn after_reads(trace: &Trace, profile: &Profile) -> BTreeSet<usize> {
+    let stop_for = |place: &Place| {
+        let write =
+            trace.exchanges.iter().position(|sent| profile.has_written(sent) && sent.mentions(place))?;
+        let read = trace.exchanges[..write].iter().rposition(|sent| sent.mentions(place))?;
+        (!trace.exchanges[read].locks_rows()).then_some(read + 1)
+    };
+    trace.changes.places().into_iter().filter_map(stop_for).collect()
 }
 
 /// Returns the schedules of a condition. `contended` lists the `order` schedules in which B waited for a
@@ -78,7 +82,7 @@ pub(crate) fn schedules_of(
     condition: Condition,
     contended: &[Schedule],
 ) -> Vec<Schedule> {
-    let mut schedules = Vec::new();
+    let (mut schedules, mut likeliest) = (Vec::new(), Vec::new());
     for Stage { base, trace } in stages(profile, has_rival) {
         let (sample, commits) = (sample(trace), trace.commits());
         let at = |stop: usize| Schedule { condition, stop: Some(stop), ..base };
@@ -138,6 +142,10 @@ pub(crate) fn schedules_of(
             Condition::Errors => {}
             Condition::LostResponse => add(&|stop| trace.has_effect(stop)),
         }
+        if condition == Condition::Order {
+            likeliest.extend(after_reads(trace, profile).into_iter().map(at));
+        }
     }
+    schedules.sort_by_key(|schedule| !likeliest.contains(schedule));
     schedules
 }

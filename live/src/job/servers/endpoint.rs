@@ -25,10 +25,6 @@ use crate::proxy::connect;
 use crate::wire::http::{Parsed, Parser};
 use crate::wire::{Access, Answer, Decoder, Request, Response, Role, Summary, uuid};
 
-/// The length of the shortest value that [`Effects::undelivered`] records, which is that of the shortest
-/// one-time codes. A shorter value would also occur in the data by chance.
-const VALUE_MIN: usize = 4;
-
 /// A TCP server on loopback whose connections share a state. Dropping it closes its port.
 pub(crate) struct Listening<T> {
     pub(crate) port: u16,
@@ -117,21 +113,12 @@ struct ScopedKey {
     key: String,
 }
 
-/// The first call with an idempotency key.
-struct FirstCall {
-    body: String,
-    /// The response, which each repetition gets too.
-    response: String,
-}
-
 /// The effects of the calls so far.
 #[derive(Default)]
 pub(crate) struct Effects {
     pub(crate) calls: Vec<Call>,
-    /// The values in repeated calls that the first call with their key lacked. A job that stores one, such as
-    /// a new one-time code, relies on a value that was never delivered.
-    pub(crate) undelivered: Vec<String>,
-    first_calls: BTreeMap<ScopedKey, FirstCall>,
+    /// The response to the first call with each idempotency key, which each repetition gets too.
+    first_responses: BTreeMap<ScopedKey, String>,
     /// The bodies of `--http-response`.
     pub(crate) canned: Vec<CannedResponse>,
     /// Whether each `POST` and `PATCH` counts as if its body were its idempotency key. This tests such a fix.
@@ -140,7 +127,7 @@ pub(crate) struct Effects {
 
 impl Effects {
     pub(crate) fn forget_calls(&mut self) {
-        (self.calls, self.undelivered, self.first_calls) = Default::default();
+        (self.calls, self.first_responses) = Default::default();
     }
 
     /// Returns the canned body with the longest path that matches a call, or else the `default`.
@@ -158,12 +145,10 @@ impl Effects {
             .then(|| call.text.clone());
         let key =
             derived.or_else(|| idempotency_key(&call)).map(|key| ScopedKey { path: call.start.clone(), key });
-        if let Some(first) = key.as_ref().and_then(|key| self.first_calls.get(key)) {
-            let values = call.text.split(|character: char| !character.is_ascii_alphanumeric());
-            let new_values = values.filter(|value| value.len() >= VALUE_MIN && !first.body.contains(value));
-            self.undelivered.extend(new_values.map(str::to_owned));
-            return first.response.clone();
+        if let Some(response) = key.as_ref().and_then(|key| self.first_responses.get(key)) {
+            return response.clone();
         }
+
         let target = format!("{} {}", call.method, call.start);
         match call.method.as_str() {
             "GET" | "HEAD" | "OPTIONS" => return self.respond(&call, "{}"),
@@ -174,7 +159,7 @@ impl Effects {
         self.calls.push(Call { target, body: call.text.clone() });
         let response = self.respond(&call, r#"{"id": "{{uuid}}"}"#);
         if let Some(key) = key {
-            self.first_calls.insert(key, FirstCall { body: call.text, response: response.clone() });
+            self.first_responses.insert(key, response.clone());
         }
         response
     }

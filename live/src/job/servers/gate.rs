@@ -22,7 +22,7 @@ use fencepost_logs::internal::pattern;
 use super::endpoint::Calls;
 use super::handshake::{HandshakeWatcher, Handshakes};
 use super::timers::Timers;
-use crate::job::record::exchange::{Exchange, RequestId, Server};
+use crate::job::record::exchange::{Exchange, RequestId, Server, words_of};
 use crate::job::record::{A, now};
 use crate::process::lock;
 use crate::tap::{Interference, Observer};
@@ -76,6 +76,8 @@ pub(crate) struct Log {
     pub(crate) contacted: BTreeSet<Server>,
     /// The channels to which the job itself has listened.
     pub(crate) subscriptions: BTreeSet<String>,
+    /// The identifiers in the statements that may have written, since they were last taken.
+    pub(crate) names_in_writes: BTreeSet<String>,
     /// The value of [`Exchange::keeps_snapshot`] for each connection that has set its isolation level.
     snapshots: BTreeMap<(usize, u16), bool>,
     /// The connections to the database that have ended.
@@ -203,6 +205,11 @@ impl Observer for Gate {
         for request in requests.iter().filter(|request| request.access == Access::Subscribe) {
             log.subscriptions
                 .extend(request.text.split([' ', ';']).skip(1).map(|name| name.replace('"', "")));
+        }
+        for request in
+            requests.iter().filter(|request| server.is_database() && request.access != Access::Read)
+        {
+            log.names_in_writes.extend(words_of(&request.signature).map(str::to_lowercase));
         }
         let isolation = pattern!(
             r"(?is)\b(?:set|begin|start)\b.*isolation(?: level| to)?\W+(read|repeatable|serializable)"

@@ -134,6 +134,12 @@ pub(crate) struct Keys {
     origin: String,
 }
 
+/// The prepared keys of one server, for another.
+pub(crate) struct SavedKeys {
+    saved: String,
+    origin: String,
+}
+
 impl Keys {
     pub(crate) fn new(port: u16) -> Keys {
         Keys {
@@ -160,6 +166,18 @@ impl Keys {
     pub(crate) fn save(&mut self) -> Result<()> {
         let dumps = self.run(&[SAVE, EACH_KEY].concat(), &[])?;
         self.saved = dumps.iter().map(Frame::to_string).collect::<Vec<_>>().join(" ");
+        self.initial = self.read_all()?.rows;
+        Ok(())
+    }
+
+    pub(crate) fn saved(&self) -> SavedKeys {
+        SavedKeys { saved: self.saved.clone(), origin: self.origin.clone() }
+    }
+
+    /// Makes the prepared keys of another server those of this one.
+    pub(crate) fn adopt(&mut self, SavedKeys { saved, origin }: &SavedKeys) -> Result<()> {
+        (self.saved, self.origin) = (saved.clone(), origin.clone());
+        self.restore()?;
         self.initial = self.read_all()?.rows;
         Ok(())
     }

@@ -12,10 +12,13 @@
 //! changes    -1 of (1, 100), and +1 of (1, 90)
 //! ```
 //!
+//! `watch` chooses the tables that are read, and `copy` hands the prepared data to another server.
 //! `postgres` and `mysql` implement [`Dialect`], the SQL that differs between the servers.
 
+mod copy;
 pub(crate) mod mysql;
 pub(crate) mod postgres;
+mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -32,6 +35,9 @@ use crate::job::record::state::{Cell, Place, Row, State};
 use crate::process::{Error, Result};
 use crate::server::Cluster;
 
+pub(crate) use self::copy::SavedState;
+pub(crate) use self::watch::Watch;
+
 /// The largest number of rows that a run may change. Each changed row is kept in memory and compared, in
 /// every run.
 const CHANGED_ROWS_MAX: usize = 20_000;
@@ -40,8 +46,9 @@ const SECRETS_MAX: usize = 1_000;
 /// The most columns of a prepared table that is searched for settings, such as the row
 /// `('smtp_password', …)`. It must cover a name, a value, and a few columns such as an ID, a type and times.
 const SETTINGS_COLUMNS_MAX: usize = 8;
-/// The number of values that each sequence skips in the warm-up run, as after that many rollbacks. Its new
-/// IDs then differ from those of other runs, which shows where the job copies them to.
+/// The number of values that the first sequence skips in the warm-up run, as after that many rollbacks. The second
+/// skips twice as many, and so on. New IDs then differ from those of other runs and other sequences, which shows where
+/// the job copies them to.
 const SKIPPED_IDS: u64 = 7;
 /// The time limit for one of the audit's own statements. It must be long enough to load or copy all prepared
 /// data.
@@ -84,6 +91,13 @@ pub(crate) trait Dialect {
     /// Selects the only database that has tables, if there is one. A dump can create its own.
     fn adopt_database(&mut self) -> QueryResult<()>;
 
+    /// Makes a database that exists the one that the job's variables select.
+    fn select_database(&mut self, name: &str) -> QueryResult<()>;
+
+    /// Writes all committed changes to the server's files. Returns the statements that restore the settings which
+    /// those files lack.
+    fn flush(&mut self) -> QueryResult<Vec<String>>;
+
     /// Returns a row with the name of a partition and that of a table, for each table to which it belongs.
     fn partitions(&mut self) -> QueryResult<Vec<Vec<String>>> {
         Ok(Vec::new())
@@ -96,7 +110,8 @@ pub(crate) trait Dialect {
     /// Returns a text that changes with any DDL.
     fn schema_fingerprint(&mut self) -> QueryResult<String>;
 
-    /// Returns the statements that make each sequence continue where it is now, after skipping some values.
+    /// Returns the statements that make each sequence continue where it is now. The n-th of them first skips n times
+    /// `skipped` values.
     fn sequence_resets(&mut self, skipped: u64) -> QueryResult<Vec<String>>;
 
     /// Returns the names of the views, routines and other objects through which a query reads tables that it
@@ -184,7 +199,7 @@ struct Operand {
 }
 
 /// The statements that set each sequence for the start of a run.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct SequenceResets {
     /// These continue after the prepared data.
     plain: Vec<String>,
@@ -203,6 +218,7 @@ pub(crate) struct Tables {
     /// The fingerprint of the schema to which the copies belong. It is empty until the first save.
     schema_fingerprint: String,
     sequence_resets: SequenceResets,
+    pub(crate) watch: Watch,
     /// The start of the names of its tables in a report. It is empty for the job's own database.
     prefix: String,
     /// The other databases of the same server, by name. Only PostgreSQL needs a session for each.
@@ -220,6 +236,7 @@ impl Tables {
             copies: 0,
             schema_fingerprint: String::new(),
             sequence_resets: SequenceResets::default(),
+            watch: Watch::default(),
             prefix: String::new(),
             others: BTreeMap::new(),
             notifications: Vec::new(),
@@ -395,6 +412,12 @@ impl Tables {
         let mut current = self.catalogue()?;
         let mut differences = Vec::new();
         for (name, SavedTable { table, copy }) in &self.saved {
+            if current.get(name) == Some(table)
+                && !self.watch.includes(&Place { server: self.server, name: name.clone() })
+            {
+                current.remove(name);
+                continue;
+            }
             let mut operands = vec![Operand { sign: -1, source: copy.clone() }];
             // A table whose columns have changed cannot be compared with its copy. It counts as dropped here,
             // and as new below.
@@ -414,6 +437,7 @@ impl Tables {
         for (name, table, operands) in differences {
             self.read_table(&Place { server: self.server, name }, &table, &operands, &mut state)?;
         }
+        self.watch.add(state.rows.places().into_iter().map(Place::bare_name));
         Ok(state)
     }
 

@@ -99,8 +99,8 @@ impl Run<'_, '_> {
             if let Some(ending) = ending.filter(|_| held.is_none() && may_proceed) {
                 let quiet = match ending {
                     // A service that has only accepted the job does it afterwards.
-                    Ending::Responded(Some(202)) => self.testbed.quiet + QUIET,
-                    Ending::Responded(Some(_)) => self.testbed.quiet,
+                    Ending::Responded(Some(202)) => self.testbed.pace.quiet + QUIET,
+                    Ending::Responded(Some(_)) => self.testbed.pace.quiet,
                     _ => Duration::ZERO,
                 };
                 if self.ending(index).is_some() || watch.quiet_since.elapsed() >= quiet {
@@ -136,7 +136,7 @@ impl Run<'_, '_> {
     /// Returns the time without a change after which a worker has finished, or `None` if the instance is not
     /// known to be a worker.
     fn settling_time(&self, index: usize) -> Option<Duration> {
-        self.testbed.settles_after[self.instances[index].program]
+        self.testbed.pace.settles_after[self.instances[index].program]
     }
 
     /// Returns `true` if an instance is a worker that has finished.
@@ -157,7 +157,7 @@ impl Run<'_, '_> {
         let Some(time) = settling_time else {
             let learnt =
                 self.idle_detector.settling_time(&exchanges, self.testbed.job.timeout).filter(|_| is_late);
-            self.testbed.settles_after[*program] = learnt;
+            self.testbed.pace.settles_after[*program] = learnt;
             return Ok(learnt.is_some());
         };
         let is_busy = host.as_ref().is_some_and(|host| host.process.is_busy());

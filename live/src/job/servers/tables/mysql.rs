@@ -55,6 +55,12 @@ const SESSION_LOCKS: &str = "
     JOIN performance_schema.processlist p ON p.id = t.processlist_id
     WHERE l.lock_status = 'GRANTED' AND l.object_type = 'USER LEVEL LOCK'";
 
+/// Lists the settings that `SET GLOBAL` has changed, with their values.
+const CHANGED_SETTINGS: &str = "
+    SELECT variable_name, variable_value
+    FROM performance_schema.global_variables JOIN performance_schema.variables_info USING (variable_name)
+    WHERE variable_source = 'DYNAMIC'";
+
 /// The audit's own session on MySQL.
 pub(crate) struct Mysql {
     port: u16,
@@ -152,11 +158,24 @@ impl Dialect for Mysql {
         let filled = self.query_catalogue(
             "SELECT DISTINCT table_schema FROM information_schema.tables WHERE table_schema IN (:own)",
         )?;
-        if let [name] = &filled.concat()[..] {
-            self.query(&format!("USE {}", self.quote(name)))?;
-            self.database.clone_from(name);
-        }
+        if let [name] = &filled.concat()[..] { self.select_database(name) } else { Ok(()) }
+    }
+
+    fn select_database(&mut self, name: &str) -> QueryResult<()> {
+        self.query(&format!("USE {}", self.quote(name)))?;
+        name.clone_into(&mut self.database);
         Ok(())
+    }
+
+    fn flush(&mut self) -> QueryResult<Vec<String>> {
+        self.query("FLUSH ENGINE LOGS")?;
+        let mut statements = Vec::new();
+        for row in self.query(CHANGED_SETTINGS)? {
+            let [name, value] = &row[..] else { continue };
+            let value = if value.parse::<f64>().is_ok() { value.clone() } else { self.literal(value) };
+            statements.push(format!("SET GLOBAL {name} = {value}"));
+        }
+        Ok(statements)
     }
 
     fn columns(&mut self) -> QueryResult<Vec<Vec<String>>> {
@@ -170,7 +189,7 @@ impl Dialect for Mysql {
     fn sequence_resets(&mut self, skipped: u64) -> QueryResult<Vec<String>> {
         let statements = self.query_catalogue(&format!(
             "SELECT CONCAT('ALTER TABLE `', REPLACE(table_schema, '`', '``'), '`.`', REPLACE(table_name, '`', '``'),
-                '` AUTO_INCREMENT = ', COALESCE(auto_increment, 1) + {skipped})
+                '` AUTO_INCREMENT = ', COALESCE(auto_increment, 1) + {skipped} * ROW_NUMBER() OVER (ORDER BY table_schema, table_name))
             FROM information_schema.columns JOIN information_schema.tables USING (table_schema, table_name)
             WHERE table_schema IN (:own) AND extra LIKE '%auto_increment%'"
         ))?;

@@ -83,6 +83,15 @@ const SEQUENCES: &str = "
             AND a.atttypid = ANY ('{int2,int4,int8}'::regtype[]) LIMIT 1), 'NULL')
     FROM pg_sequence s JOIN pg_class c ON c.oid = s.seqrelid WHERE c.relpersistence <> 't'";
 
+/// Gives a session the search path of the job's sessions, which the audit's client overrides when it connects. A
+/// setting for the role precedes one for the database.
+const OWN_SEARCH_PATH: &str = "
+    SELECT set_config(name, coalesce((
+        SELECT substr(entry, length('search_path=') + 1) FROM pg_db_role_setting, unnest(setconfig) entry
+        WHERE starts_with(entry, 'search_path=') AND setrole IN (0, current_user::regrole::oid)
+            AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
+        ORDER BY setrole = 0, setdatabase = 0 LIMIT 1), boot_val), false)
+    FROM pg_settings WHERE name = 'search_path'";
 const SESSION_LOCKS: &str = "
     SELECT 'advisory lock ' || CASE l.objsubid WHEN 1 THEN (l.classid::int8 << 32 | l.objid::int8)::text
         ELSE format('(%s, %s)', l.classid::int4, l.objid::int4) END, a.client_port
@@ -239,11 +248,16 @@ impl Dialect for Postgres {
         for (name, mut other) in self.other_databases(&[])? {
             filled.extend((!other.columns()?.is_empty()).then_some(name));
         }
-        if let [name] = &filled[..] {
-            (self.client, self.database) = (connect(self.port, self.password, name)?, name.clone());
-            self.query(SESSION)?;
-        }
-        Ok(())
+        if let [name] = &filled[..] { self.select_database(name) } else { Ok(()) }
+    }
+
+    fn select_database(&mut self, name: &str) -> QueryResult<()> {
+        (self.client, self.database) = (connect(self.port, self.password, name)?, name.to_owned());
+        self.query(SESSION).map(drop)
+    }
+
+    fn flush(&mut self) -> QueryResult<Vec<String>> {
+        self.query("CHECKPOINT").map(|_| Vec::new())
     }
 
     fn partitions(&mut self) -> QueryResult<Vec<Vec<String>>> {
@@ -262,7 +276,8 @@ impl Dialect for Postgres {
     /// past those. It stays within its bounds, beyond which `setval` would fail.
     fn sequence_resets(&mut self, skipped: u64) -> QueryResult<Vec<String>> {
         let mut calls = Vec::new();
-        for row in self.query(SEQUENCES)? {
+        for (row, number) in self.query(SEQUENCES)?.into_iter().zip(1..) {
+            let skipped = skipped * number;
             let [name, step, low, high, unused] = &row[..] else { continue };
             let next = format!(
                 "greatest(last_value::numeric + is_called::int * {step}, {unused}) + {skipped} * {step}"
@@ -320,9 +335,7 @@ impl Dialect for Postgres {
 
     fn query_as_user(&mut self, sql: &str, is_read_only: bool) -> QueryResult<Vec<Vec<String>>> {
         let mut client = connect(self.port, self.password, &self.database)?;
-        client.query(&format!(
-            "SET default_transaction_read_only = {is_read_only}; SET search_path = public"
-        ))?;
+        client.query(&format!("SET default_transaction_read_only = {is_read_only}; {OWN_SEARCH_PATH}"))?;
         Ok(client.query(sql)?)
     }
 

@@ -1,0 +1,81 @@
+//! Starts a second testbed with the prepared data of the first.
+//!
+//! It gets a copy of the data, and runs neither `--setup` nor `--prepare`. Those could yield other IDs and tokens,
+//! and may write files that running instances use.
+
+use fencepost_logs::internal::Secrets;
+use fencepost_scenarios::internal::job::Job;
+
+use super::Testbed;
+use crate::Error;
+use crate::job::execution::placeholder::Identity;
+use crate::job::guard::Guard;
+use crate::job::operator::Operator;
+use crate::job::record::mask::Mask;
+use crate::job::record::patch::Patch;
+use crate::job::servers::{Servers, Snapshot};
+
+/// All that another thread needs to run the same trials.
+pub(crate) struct Blueprint<'a> {
+    job: &'a Job,
+    guard: &'a Guard,
+    data: Snapshot,
+    mask: Mask,
+    identities: [Identity; 2],
+    is_equal: bool,
+    refuses_tls_in_url: bool,
+    patch: Option<Patch>,
+    derives_keys: bool,
+}
+
+impl<'a> Testbed<'a> {
+    /// Returns to the prepared data, and copies it.
+    pub(crate) fn blueprint(&mut self) -> Result<Blueprint<'a>, Error> {
+        self.reset(false)?;
+        Ok(Blueprint {
+            job: self.job,
+            guard: self.guard,
+            data: self.servers.snapshot()?,
+            mask: self.mask,
+            identities: self.identities.clone(),
+            is_equal: self.is_equal,
+            refuses_tls_in_url: self.refuses_tls_in_url,
+            // A constraint is part of the data.
+            patch: self.patch.clone().filter(|patch| !matches!(patch, Patch::Constraint { .. })),
+            derives_keys: self.servers.derives_keys(),
+        })
+    }
+
+    /// Starts the servers and the services of a copy.
+    pub(crate) fn start_copy(
+        blueprint: &Blueprint<'a>,
+        operator: &'a Operator<'a>,
+        secrets: &'a mut Secrets,
+    ) -> Result<Testbed<'a>, Error> {
+        let Blueprint {
+            job,
+            guard,
+            data,
+            mask,
+            identities,
+            is_equal,
+            refuses_tls_in_url,
+            patch,
+            derives_keys,
+        } = blueprint;
+        let mut testbed = Testbed {
+            mask: *mask,
+            identities: identities.clone(),
+            is_equal: *is_equal,
+            refuses_tls_in_url: *refuses_tls_in_url,
+            is_copy: true,
+            ..Testbed::on(Servers::start_copy(job, data)?, job, &[], guard, operator, secrets)
+        };
+        testbed.servers.derive_keys(*derives_keys);
+        match patch {
+            Some(patch) => testbed.apply(patch, *derives_keys)?,
+            None => testbed.reset(false)?,
+        }
+        Ok(testbed)
+    }
+}

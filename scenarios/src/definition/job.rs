@@ -10,7 +10,7 @@ use crate::definition::address::AddressPattern;
 use crate::definition::storage::Storage;
 use crate::syntax::nearest::did_you_mean;
 use crate::syntax::quantity::{self, Kind, nanos, written_duration};
-pub use request::{CannedResponse, Preparation, Trigger, fill_placeholders};
+pub use request::{CannedResponse, Preparation, Trigger, fill_placeholders, sql_verb};
 pub use schedule::{Schedule, Switches};
 
 /// The value of `allow` that accepts an instance whose write is rejected, and which still reports success.

@@ -1,8 +1,10 @@
 //! Runs the user's `--check` queries and commands on the data that a run has left.
 //!
-//! A check that begins with `SELECT` or `WITH` is a query, such as `SELECT min(balance) >= 0 FROM accounts`.
-//! Any other is a shell command. The first failure is stored in the run's state, where the comparison finds
-//! it.
+//! A check that begins with `SELECT` or `WITH`, after any comments, is a query, such as
+//! `SELECT min(balance) >= 0 FROM accounts`. Any other is a shell command. The first failure is stored in the
+//! run's state, where the comparison finds it.
+
+use fencepost_scenarios::internal::job::sql_verb;
 
 use super::testbed::Testbed;
 use crate::Error;
@@ -13,13 +15,15 @@ use crate::process::poll;
 /// Returns a sentence on the first check that fails, or `None` if all hold.
 pub(crate) fn failed_check(testbed: &mut Testbed<'_>) -> Result<Option<String>, Error> {
     for check in &testbed.job.checks {
-        let first_word =
-            check.split(|letter: char| letter.is_whitespace() || letter == '(').find(|word| !word.is_empty());
-        let is_query =
-            first_word.is_some_and(|word| ["select", "with"].contains(&word.to_lowercase().as_str()));
+        let is_query = ["select", "with"].contains(&sql_verb(check).as_str());
         let failure = if is_query { failed_query(testbed, check) } else { failed_command(testbed, check)? };
         if let Some(result) = failure {
-            return Ok(Some(format!("The check `{check}` {result}.")));
+            // The report joins the lines, after which a comment would seem to cover the rest.
+            let lines = check.lines().filter(|line| {
+                !["--", "#"].iter().any(|start| is_query && line.trim_start().starts_with(start))
+            });
+            let shown = lines.collect::<Vec<_>>().join("\n");
+            return Ok(Some(format!("The check `{shown}` {result}.")));
         }
     }
     Ok(None)

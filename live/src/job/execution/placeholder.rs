@@ -12,8 +12,9 @@
 
 use std::collections::BTreeMap;
 
+use fencepost_logs::internal::pattern;
 use fencepost_scenarios::internal::job::{Job, Preparation, Setting, Trigger, fill_placeholders};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
 use super::client::header_name;
@@ -24,9 +25,19 @@ use crate::wire::http::Parsed;
 const BUILT_IN: [&str; 2] = ["instance", "uuid"];
 /// The most names that the error about an unknown placeholder offers instead.
 const SUGGESTIONS_MAX: usize = 20;
-/// The characters that are percent-encoded in a path or a form. A `/` stays, so that a value can be a whole
-/// path, such as that of a `Location` header.
+/// The characters that are percent-encoded in a path or a form. A `/` stays, so that a value can be several
+/// segments.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'/');
+
+/// The characters that are percent-encoded in a link, which has its own query and its own encoding.
+const NOT_IN_LINK: &AsciiSet = &CONTROLS.add(b' ');
+
+/// Returns the path and the query of a link, such as a `Location` header. Its host is dropped, because each
+/// instance has its own copy of the service.
+fn path_of_link(link: &str) -> String {
+    let path = pattern!(r"(?is)^(?:https?:)?//[^/?#]*/?").replace(link, "/");
+    utf8_percent_encode(path.split('#').next().unwrap_or_default(), NOT_IN_LINK).to_string()
+}
 
 /// Returns the first part of each placeholder in a text, such as `login` for `{{login.token}}`.
 fn sources(text: &str) -> Vec<String> {
@@ -219,9 +230,18 @@ impl Identity {
                 self.cookies.iter().map(|(name, value)| format!("{name}={value}")).collect();
             headers.push(format!("Cookie: {}", pairs.join("; ")));
         }
+        let link = pattern!(r"^\{\{.*?\}\}").find(&template.path).map_or("", |found| found.as_str());
+        let path =
+            self.fill(link, job, &path_of_link)? + &self.fill(&template.path[link.len()..], job, &in_url)?;
+        if !path.starts_with('/') {
+            return Err(format!(
+                "{link} begins a path, but its value is neither a URL nor a path that begins with /\n\
+                 write the start of the path before it"
+            ));
+        }
         Ok(Trigger {
             method: template.method.clone(),
-            path: self.fill(&template.path, job, &in_url)?,
+            path,
             headers,
             body: self.fill(
                 &template.body,
@@ -249,6 +269,22 @@ mod tests {
     fn a_step_runs_for_each_instance_if_it_uses_a_value_of_one() {
         let is_personal: Vec<bool> = preparation_steps(&job()).iter().map(|step| step.is_personal).collect();
         assert_eq!(is_personal, [false, true, true]);
+    }
+
+    #[test]
+    fn a_link_at_the_start_of_a_path_keeps_its_query_and_loses_its_host() {
+        for (link, expected) in [
+            ("/items/7", Some("/items/7")),
+            ("http://127.0.0.1:8000/items/a%20b?v=1&w=2#top", Some("/items/a%20b?v=1&w=2")),
+            ("//shop.example", Some("/")),
+            ("/a b\r\nX: é", Some("/a%20b%0D%0AX:%20%C3%A9")),
+            ("items/7", None),
+        ] {
+            let (mut identity, headers) = (Identity::new(1), vec![("location".into(), link.into())]);
+            identity.receive(Some(&"item".to_owned()), &Parsed { headers, ..Parsed::default() }, true);
+            let request = identity.request(&"GET {{item.header.location}}".parse().unwrap(), &job(), true);
+            assert_eq!(request.ok().map(|request| request.path).as_deref(), expected);
+        }
     }
 
     #[test]

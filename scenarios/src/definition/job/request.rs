@@ -17,6 +17,19 @@ pub fn fill_placeholders(text: &str, mut value: impl FnMut(&str) -> Option<Strin
     text.split_inclusive("}}").map(fill).collect()
 }
 
+/// Returns the first word of a text in lower case, after any SQL comments and opening parentheses.
+pub fn sql_verb(text: &str) -> String {
+    let is_separator = |letter: char| letter.is_whitespace() || letter == '(';
+    let mut rest = text.trim_start_matches(is_separator);
+    while let Some((_, after)) = [("--", "\n"), ("#", "\n"), ("/*", "*/")]
+        .into_iter()
+        .find_map(|(start, end)| rest.strip_prefix(start)?.split_once(end))
+    {
+        rest = after.trim_start_matches(is_separator);
+    }
+    rest.split(is_separator).next().unwrap_or_default().to_lowercase()
+}
+
 fn is_name(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|letter| letter.is_ascii_alphanumeric() || "_-".contains(letter))
 }
@@ -66,7 +79,9 @@ impl Trigger {
         let end =
             rest.match_indices(char::is_whitespace).map(|(at, _)| at).find(|at| !is_in_placeholder(*at));
         let (path, mut body) = rest.split_at(end.unwrap_or(rest.len()));
-        if !method.chars().all(|letter| letter.is_ascii_alphabetic()) || !path.starts_with('/') {
+        // A placeholder can supply the start of the path, as a `Location` header does.
+        let is_path = path.starts_with('/') || path.starts_with("{{") && path.contains("}}");
+        if !method.chars().all(|letter| letter.is_ascii_alphabetic()) || !is_path {
             return Err("a request is a method, a path and an optional body\n\
                         for example: POST /debits {\"amount\": 10}"
                 .to_owned());
@@ -116,12 +131,16 @@ impl FromStr for Preparation {
         let text = text.trim();
         let named =
             text.split_once('=').map(|(name, rest)| (name.trim(), rest)).filter(|(name, _)| is_name(name));
-        let is_sql =
-            text.split_whitespace().next().is_some_and(|verb| SQL_VERBS.contains(&&*verb.to_lowercase()));
+        let is_sql = named.is_none() && SQL_VERBS.contains(&&*sql_verb(text));
+        // `SELECT {{item.id}}` has the form of a request too. Of those verbs, only `DELETE` is a method.
+        let is_request =
+            |request: &Trigger| !is_sql || request.method == "DELETE" || request.path.starts_with('/');
         match Trigger::parse(named.map_or(text, |(_, rest)| rest), |_| true) {
-            Ok(request) => Ok(Preparation::Request(named.map(|(name, _)| name.to_owned()), request)),
-            Err(_) if is_sql && named.is_none() => Ok(Preparation::Sql(text.to_owned())),
-            Err(_) => Err("a step is a request, which can have a name, or SQL that changes rows\n\
+            Ok(request) if is_request(&request) => {
+                Ok(Preparation::Request(named.map(|(name, _)| name.to_owned()), request))
+            }
+            _ if is_sql => Ok(Preparation::Sql(text.to_owned())),
+            _ => Err("a step is a request, which can have a name, or SQL that changes rows\n\
                            for example: login = POST /login {\"user\": \"a\"}"
                 .to_owned()),
         }
@@ -168,7 +187,7 @@ impl FromStr for CannedResponse {
 
     fn from_str(text: &str) -> Result<CannedResponse, String> {
         match Trigger::parse(text, |_| true) {
-            Ok(Trigger { method, path, headers, body }) if headers.is_empty() => {
+            Ok(Trigger { method, path, headers, body }) if headers.is_empty() && path.starts_with('/') => {
                 Ok(CannedResponse { target: Some((method, path)), body })
             }
             _ if text.trim().starts_with(['{', '[']) => {
@@ -215,6 +234,28 @@ mod tests {
             );
             assert_eq!(request.to_string().parse(), Ok(request));
         }
+    }
+
+    #[test]
+    fn sql_can_begin_with_comments() {
+        for (text, verb) in [
+            ("-- No debts.\r\n\n/* a\n b */ (SELECT 1)", "select"),
+            ("# MySQL's form\nWith a AS (SELECT 1) TABLE a", "with"),
+            ("# select nothing\n./check", "./check"),
+            ("/*/bin/check", "/*/bin/check"),
+            ("with-env ./check", "with-env"),
+        ] {
+            assert_eq!(sql_verb(text), verb);
+        }
+        assert!(matches!("-- n = 1\nINSERT INTO a VALUES (1)".parse(), Ok(Preparation::Sql(_))));
+    }
+
+    #[test]
+    fn a_placeholder_can_begin_the_path_of_a_request() {
+        assert_eq!("POST {{ a.url }}/buy n=1".parse::<Trigger>().unwrap().path, "{{ a.url }}/buy");
+        assert!(matches!("DELETE {{a.url}}".parse(), Ok(Preparation::Request(None, _))));
+        assert!(matches!("SELECT {{a.id}}".parse(), Ok(Preparation::Sql(_))));
+        assert!("GET {{uuid}} {}".parse::<CannedResponse>().is_err());
     }
 
     #[test]

@@ -106,3 +106,14 @@ fn real_jobs_may_open_their_port_late_and_keep_the_secrets_of_any_response() {
     let ran = sandbox.run(command, 5);
     assert_says(&(ran.stdout + &ran.stderr), &["neither *** nor ***", "sent as its body"]);
 }
+
+#[test]
+#[ignore = "needs Python and Redis: .ci/full runs it"]
+fn real_jobs_that_fail_on_an_endpoints_body_are_told_how_to_set_it() {
+    let sandbox = Sandbox::new("job-body");
+    let job = "python3 -c \"import json, os, urllib.request as http; \
+               json.load(http.urlopen(os.environ['API'] + '/token?scope=all', b''))['access_token']\"";
+    let ran = sandbox.run(audit(&sandbox, job, "--http API"), 5);
+    assert_says(&ran.stdout, &["add --http-response 'POST /token {"]);
+    assert!(!ran.stdout.contains("database is empty"), "{}", ran.stdout);
+}

@@ -10,6 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_scenarios::internal::job::{Job, Obstacle, Schedule, Setting};
+use fencepost_scenarios::internal::quoted;
 
 use super::later_runs::unraced_place;
 use super::plan::{Stage, stages};
@@ -19,6 +20,7 @@ use crate::job::comparison::normaliser::Normaliser;
 use crate::job::comparison::profile::Profile;
 use crate::job::comparison::trace::Trace;
 use crate::job::explanation::wording::flags_for;
+use crate::job::record::exchange::{Exchange, Server};
 use crate::job::record::mask::Mask;
 use crate::job::record::serial::{Order, SerialRun, SerialRuns};
 use crate::job::record::state::{Place, Rows};
@@ -180,11 +182,27 @@ fn find_locks(
     Ok(trials)
 }
 
-fn advice_after_failure(server_info: &ServerInfo) -> &'static str {
-    match server_info.has_tables {
+fn advice_after_failure(server_info: &ServerInfo, exchanges: &[Exchange]) -> &'static str {
+    // A job that ends on the response to a call has not missed a table.
+    match server_info.has_tables || exchanges.last().is_some_and(|sent| sent.server == Server::Http) {
         true => "It must succeed once on the prepared data, and finish its work before it ends.",
         false => "The database is empty. If it needs tables, add --schema or --setup.",
     }
+}
+
+/// Returns the `advice` for a run that has failed or done nothing, and names `--http-response` if the run has
+/// called an endpoint, whose body it may have been unable to use. A server's error is the likelier cause.
+fn with_advice_on_calls(advice: &str, exchanges: &[Exchange]) -> String {
+    let call = exchanges.iter().rfind(|sent| sent.server == Server::Http);
+    let Some(call) = call.filter(|_| !exchanges.iter().any(Exchange::is_error)) else {
+        return advice.to_owned();
+    };
+    let target = call.text.split([' ', '?']).take(2).collect::<Vec<_>>().join(" ");
+    let on_call = format!(
+        "Its last call to an endpoint of --http was {target}. If it needs other fields in the response, add --http-response {}.",
+        quoted(&format!("{target} {{\"field\": \"value\"}}"))
+    );
+    format!("{on_call} {advice}")
 }
 
 /// Refuses a job that does not work even when it runs alone, or that fails the user's checks without a race.
@@ -217,12 +235,12 @@ fn check_endings(serial_runs: &SerialRuns, server_info: &ServerInfo) -> Result<(
                     "Correct the request, or create the data that it needs with --prepare."
                 }
                 _ if !server_info.has_connected => NO_CONNECTION,
-                _ => advice_after_failure(server_info),
+                _ => advice_after_failure(server_info, exchanges),
             };
             let request = ["request", "second request"][program];
             return Err(obstacle(
                 &format!("The {request} fails even when it runs alone: {refusal}.{cause}"),
-                advice,
+                &with_advice_on_calls(advice, exchanges),
                 output,
             ));
         }
@@ -234,10 +252,9 @@ fn check_endings(serial_runs: &SerialRuns, server_info: &ServerInfo) -> Result<(
             return Err(obstacle(&problem, &format!("{cause}{NO_CONNECTION}"), output));
         }
         if !runs.clone().any(SerialRun::has_succeeded) {
-            let advice = advice_after_failure(server_info);
             return Err(obstacle(
                 &format!("The {name} {} even when it runs alone.{cause}", ending.describe()),
-                advice,
+                &with_advice_on_calls(advice_after_failure(server_info, exchanges), exchanges),
                 output,
             ));
         }
@@ -283,14 +300,15 @@ fn check_data(job: &Job, profile: &Profile, serial_runs: &SerialRuns) -> Result<
     } else if masked.is_empty() {
         let advice = "Prepare work for it with --schema or --setup, and pass the variable of each HTTP service that it \
                       calls to --http. Locks, times, UUIDs, keys that expire during a run, and what --ignore names do not count as data.";
+        let first_run = &serial_runs[&Order::of(&[JOB])];
         Err(obstacle(
             if has_changes {
                 "The job changes no data that the audit compares."
             } else {
                 "The job changes no row or key and makes no call."
             },
-            advice,
-            &serial_runs[&Order::of(&[JOB])].output,
+            &with_advice_on_calls(advice, &first_run.exchanges),
+            &first_run.output,
         ))
     } else {
         let problem = format!(

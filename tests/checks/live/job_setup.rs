@@ -7,9 +7,19 @@ use super::{Sandbox, assert_says};
 
 const POSTGRES_DUMP: &str = r"\restrict k
 SET no_such_timeout = 0;
+CREATE ROLE clerk PASSWORD 'a:b';
+ALTER ROLE clerk SET no_such_timeout TO '00:01';
+GRANT pg_no_such_role TO clerk WITH INHERIT TRUE GRANTED BY postgres;
+GRANT reader TO clerk WITH ADMIN OPTION, INHERIT TRUE, SET FALSE GRANTED BY admin;
+GRANT SET ON PARAMETER no_such_timeout TO clerk;
+SECURITY LABEL FOR anon ON ROLE clerk IS 'MASKED';
+CREATE TABLESPACE fast OWNER clerk LOCATION '/no/such/directory';
+GRANT ALL ON TABLESPACE fast TO clerk;
 DROP DATABASE shop;
 ALTER TABLE ONLY public.stock DROP CONSTRAINT stock_pkey;
 CREATE DATABASE shop WITH TEMPLATE = template0 LOCALE_PROVIDER = libc LOCALE = 'xx_XX.utf8';
+ALTER DATABASE shop SET no_such_timeout TO '1min';
+ALTER DATABASE shop SET lc_time TO 'xx_XX.utf8';
 \unrestrict k
 \connect shop
 CREATE TABLE public.stock (id int, units int, seen int) PARTITION BY LIST (id);
@@ -17,16 +27,22 @@ CREATE TABLE public.stock_rest PARTITION OF public.stock DEFAULT;
 ALTER TABLE public.stock OWNER TO shop;
 INSERT INTO public.stock VALUES (1, 40);
 GRANT SELECT,MAINTAIN ON TABLE public.stock TO reader;
+GRANT MAINTAIN ON TABLE public.stock TO clerk;
+SELECT * FROM pg_catalog.pg_restore_relation_stats(
+    'version', '180000'::integer
+);
 ";
 
 const MYSQL_DUMP: &[u8] = b"SET @@GLOBAL.GTID_PURGED=/*!80000 '+'*/ 'x:1';
 CREATE DATABASE /*!32312 IF NOT EXISTS*/ `shop`;
 USE `shop`;
-CREATE TABLE `funds` (`id` int PRIMARY KEY, `balance` int, `tag` binary(2), CHECK (`tag` = X'9FFF'));
+CREATE TABLE `funds` (`id` int PRIMARY KEY, `balance` int, `tag` binary(2), CHECK (`tag` = X'9FFF'))
+  COLLATE=utf8mb4_uca1400_ai_ci;
 INSERT INTO `funds` VALUES (1,1000,_binary '\x9f\xff');
 /*!50001 CREATE ALGORITHM=UNDEFINED */
 /*!50013 DEFINER=`shop`@`%` SQL SECURITY DEFINER */
 /*!50001 VIEW `accounts` AS select * from `funds` */;
+/*!50001 SET collation_connection = utf8mb3_uca1400_ai_ci */;
 ";
 
 #[test]
@@ -45,6 +61,9 @@ fn real_jobs_run_on_a_dump_as_it_is() {
         &sandbox.run(audit(&sandbox, &job, "--schema a.sql --server mysql"), 1).stdout,
         &[" funds.balance is 990"],
     );
+    fs::write(sandbox.path("a.sql"), "-- MariaDB dump 10.19\nCREATE TABLE t (id uuid);").unwrap();
+    let ran = sandbox.run(audit(&sandbox, &job, "--schema a.sql --server mysql"), 2);
+    assert_says(&ran.stderr, &["a.sql:2", "comes from MariaDB"]);
 }
 
 #[test]

@@ -215,6 +215,9 @@ impl Schema {
             Dialect::Mysql if pattern!(r"-- PostgreSQL database dump|pg_catalog\.").is_match(&self.text) => {
                 "the file seems to be written for PostgreSQL, so remove --server mysql"
             }
+            Dialect::Mysql if pattern!(r"(?m)^-- .*MariaDB|^/\*M!").is_match(&self.text) => {
+                "the file comes from MariaDB, but the audit runs only MySQL, so rewrite that statement for MySQL"
+            }
             _ => {
                 "correct that statement, or install the version of the server and the extensions that it needs"
             }

@@ -80,14 +80,23 @@ pub(crate) fn is_bound(inode: u64) -> bool {
     unix_sockets().iter().any(|(bound, _)| *bound == inode)
 }
 
-/// Returns the names of the programs that may be listening at an address.
-pub(crate) fn programs_at(address: &Address) -> Vec<String> {
+/// A process that may be listening at an address.
+pub(crate) struct Candidate {
+    pub(crate) program: String,
+    /// Whether it has the socket open or, if that cannot be seen, has the address in its arguments.
+    pub(crate) has_address: bool,
+}
+
+/// Returns the processes that may be listening at an address. If another user's process is, these are all of
+/// that user's, because their descriptors cannot be read.
+pub(crate) fn candidates_at(address: &Address) -> Vec<Candidate> {
     let processes = || entries(Path::new("/proc")).filter(|process| process.join("comm").exists());
     let has_socket = |process: &Path, inode: u64| {
         let link = PathBuf::from(format!("socket:[{inode}]"));
         entries(&process.join("fd")).any(|descriptor| fs::read_link(descriptor).is_ok_and(|it| it == link))
     };
-    let mut owners = Vec::new();
+    let owner = |process: PathBuf| Candidate { program: program(&process), has_address: true };
+    let mut candidates = Vec::new();
     match address {
         Address::Unix(path) => {
             let is_alike = |bound: &str| Path::new(bound).file_name() == Path::new(path).file_name();
@@ -95,33 +104,49 @@ pub(crate) fn programs_at(address: &Address) -> Vec<String> {
                 let is_owner = |process: &PathBuf| {
                     canonical(&process.join("cwd").join(&bound)) == *path && has_socket(process, inode)
                 };
-                owners.extend(processes().filter(is_owner));
+                candidates.extend(processes().filter(is_owner).map(owner));
+            }
+            // The file of a socket belongs to the user who has bound it.
+            if let Some(user) = owner_of(Path::new(path)).filter(|_| candidates.is_empty()) {
+                let name = Path::new(path).file_name().unwrap_or_default().to_string_lossy();
+                candidates = hidden_candidates(processes(), user, &name);
             }
         }
         Address::Ip(address) => {
             for Receiver { inode, user, .. } in receivers(*address, false) {
-                let visible = Vec::from_iter(processes().filter(|process| has_socket(process, inode)));
-                owners.extend(if visible.is_empty() {
-                    hidden_owners(processes(), user, address.port())
+                let visible =
+                    Vec::from_iter(processes().filter(|process| has_socket(process, inode)).map(owner));
+                candidates.extend(if visible.is_empty() {
+                    hidden_candidates(processes(), user, &address.port().to_string())
                 } else {
                     visible
                 });
             }
         }
     }
-    owners.iter().map(|process| program(process)).collect()
+    candidates
 }
 
-/// Returns those processes of another user whose arguments have a port, or else all of that user's.
-fn hidden_owners(processes: impl Iterator<Item = PathBuf>, user: u32, port: u16) -> Vec<PathBuf> {
+/// Returns the processes of another user. `name` is the port, or the name of the socket's file.
+fn hidden_candidates(processes: impl Iterator<Item = PathBuf>, user: u32, name: &str) -> Vec<Candidate> {
     let is_hidden =
         |process: &PathBuf| fs::read_link(process.join("cwd")).is_err() && user_of(process) == Some(user);
-    let has_port = |process: &PathBuf| {
+    let candidate = |process: PathBuf| {
         let arguments = fs::read(process.join("cmdline")).unwrap_or_default();
-        arguments.split(|byte| !byte.is_ascii_digit()).any(|number| number == port.to_string().as_bytes())
+        let mut words = arguments.split(|byte| b"\0 =:/,".contains(byte));
+        Candidate { program: program(&process), has_address: words.any(|word| word == name.as_bytes()) }
     };
-    let (naming, others): (Vec<_>, Vec<_>) = processes.filter(is_hidden).partition(has_port);
-    if naming.is_empty() { others } else { naming }
+    processes.filter(is_hidden).map(candidate).collect()
+}
+
+#[cfg(unix)]
+fn owner_of(file: &Path) -> Option<u32> {
+    file.metadata().ok().as_ref().map(std::os::unix::fs::MetadataExt::uid)
+}
+
+#[cfg(not(unix))]
+fn owner_of(_: &Path) -> Option<u32> {
+    None
 }
 
 /// Returns the name of the program of a process's directory in `/proc`.

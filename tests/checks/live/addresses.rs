@@ -166,13 +166,15 @@ fn real_jobs_are_kept_from_a_database_however_it_is_recognised() {
     let elsewhere = Sandbox::new("addresses-redis");
     let mut redis = Command::new("redis-server");
     redis.args(["--bind", "127.0.0.1", "--port", &port, "--unixsocket", "cache.sock", "--save", ""]);
+    // Another user sees only the arguments, which Redis by default replaces with its first address.
+    redis.args(["--unixsocketperm", "777", "--set-proc-title", "no"]);
     let mut redis = redis.current_dir(&elsewhere.0).stdout(Stdio::null()).spawn().unwrap();
     let is_up = eventually(30, || TcpStream::connect(format!("127.0.0.1:{port}")).is_ok());
     let by_port = audit(&sandbox, &format!("python3 sockets.py connect {port}"), "");
     let by_socket =
         audit(&sandbox, &format!("python3 sockets.py unix {}", elsewhere.path("cache.sock").display()), "");
-    let outputs =
-        [unprivileged(&sandbox, &by_port), by_port, by_socket].map(|mut command| command.output().unwrap());
+    let outputs = [unprivileged(&sandbox, &by_port), unprivileged(&sandbox, &by_socket), by_port, by_socket]
+        .map(|mut command| command.output().unwrap());
     redis.kill().and_then(|()| redis.wait()).unwrap();
     for output in outputs {
         assert_eq!((is_up, output.status.code()), (true, Some(5)));

@@ -17,7 +17,8 @@ use fencepost_logs::internal::{RawUrl, pattern};
 use fencepost_scenarios::internal::job::AddressPattern;
 
 use super::settings::{Setting, Settings, Source};
-use crate::intercept::{Address, sockets};
+use crate::intercept::Address;
+use crate::intercept::sockets::{self, Candidate};
 use crate::job::servers::variables::{OUTRANKING, is_replaced};
 
 /// A server that a job must never reach, unless the audit has started it.
@@ -118,12 +119,14 @@ impl Database {
         Database::named(program).filter(|_| CLIENTS.contains(&program))
     }
 
-    /// Returns the product whose server listens at an address of this machine. Every program that may be
-    /// listening there must be a database server.
+    /// Returns the product whose server listens at an address of this machine. Unless a server is seen
+    /// to have that address, every program that may be listening there must be one.
     pub(super) fn listening_at(address: &Address) -> Option<Database> {
-        let programs = sockets::programs_at(address);
-        Database::named(programs.first()?)
-            .filter(|_| programs.iter().all(|name| SERVERS.contains(&name.as_str())))
+        let candidates = sockets::candidates_at(address);
+        let is_server = |candidate: &&Candidate| SERVERS.contains(&candidate.program.as_str());
+        let server = candidates.iter().filter(is_server).max_by_key(|server| server.has_address)?;
+        Database::named(&server.program)
+            .filter(|_| server.has_address || candidates.iter().all(|candidate| is_server(&candidate)))
     }
 }
 

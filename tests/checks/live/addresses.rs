@@ -151,6 +151,10 @@ fn real_jobs_are_kept_from_a_database_however_it_is_recognised() {
     let ran = sandbox.run(audit(&sandbox, "python3 sockets.py configured REDIS_URL", ""), 5);
     assert!(!ran.stdout.contains("REDIS_HOST"), "{}", ran.stdout);
     assert_says(&ran.stdout, &["a Redis server", "Check that .env does not override the environment"]);
+    let launched = "env -i PATH=\"$PATH\" python3 sockets.py configured REDIS_URL";
+    let ran = sandbox.run(audit(&sandbox, launched, ""), 5);
+    assert_says(&ran.stdout, &["The audit sets REDIS_URL, but python3 was started without it"]);
+    assert!(!ran.stdout.contains("override"), "{}", ran.stdout);
     // The same file is harmless if the environment wins.
     sandbox.run(audit(&sandbox, "python3 sockets.py own", "--isolate"), 0);
     assert_eq!(other.connections(), 0);

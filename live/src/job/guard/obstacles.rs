@@ -18,9 +18,15 @@ fn obstacle(problem: String, advice: &str) -> Obstacle {
 /// Reports a refused connection to a database that the audit did not start.
 ///
 /// Several variables can name one server, and nothing shows which one the job has used. The advice therefore
-/// redirects each of them, as in `export LEDGER_URL=$DATABASE_URL;`.
-pub(super) fn foreign_database(contact: &Contact, database: Database, targets: &[Target]) -> Obstacle {
-    let audit_variable = if database == Database::Redis { "REDIS_URL" } else { "DATABASE_URL" };
+/// redirects each of them, as in `export LEDGER_URL=$DATABASE_URL;`. That cannot help if a variable is
+/// `withheld`, which names the program that connects and a variable of the audit that it lacks.
+pub(super) fn foreign_database(
+    contact: &Contact,
+    database: Database,
+    targets: &[Target],
+    withheld: Option<(String, &str)>,
+) -> Obstacle {
+    let audit_variable = database.audit_variable();
     // Only a variable that holds a whole URL can take the value of the audit's variable.
     let is_redirectable = |target: &&Target| {
         target.is_url && target.database.is_some() && !target.variable.is_empty() && !target.is_replaced
@@ -29,7 +35,12 @@ pub(super) fn foreign_database(contact: &Contact, database: Database, targets: &
     let assignments: BTreeSet<String> =
         urls.iter().map(|target| format!("{}=${audit_variable}", target.variable)).collect();
     let assignments = assignments.into_iter().collect::<Vec<_>>().join(" ");
-    let mut advice = vec![if urls.is_empty() {
+    let mut advice = vec![if let Some((program, variable)) = &withheld {
+        format!(
+            "The audit sets {variable}, but {program} was started without it, so a program that launches {program} \
+             drops variables. Make that program pass on its environment, or start {program} directly."
+        )
+    } else if urls.is_empty() {
         format!("It must take that address from {audit_variable}, or from another variable in docs/jobs.md.")
     } else if urls.iter().all(|target| matches!(target.source, Source::Command | Source::Process(_))) {
         // An assignment within the command would override an `export` before it.
@@ -41,7 +52,7 @@ pub(super) fn foreign_database(contact: &Contact, database: Database, targets: &
     }];
     // Some loaders let a `.env` file override the environment, which would undo that advice.
     advice.extend(targets.iter().find_map(|target| match &target.source {
-        Source::File(file) if !target.variable.is_empty() => {
+        Source::File(file) if !target.variable.is_empty() && withheld.is_none() => {
             Some(format!("Check that {file} does not override the environment."))
         }
         _ => None,

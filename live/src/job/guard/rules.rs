@@ -10,16 +10,18 @@
 //!   [`Unlisted`] decides.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::net::{IpAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 
 use fencepost_scenarios::internal::job::{Access, Actor, AddressPattern, Contact, Job, Obstacle};
 
 use super::obstacles;
-use super::settings::{Settings, Source};
+use super::settings::{Settings, Source, lacks_variable};
 use super::targets::{self, Database, Target};
 use crate::intercept::sockets::{self, is_localhost};
 use crate::intercept::{Address, Attempt, Usage};
+use crate::job::servers::variables::is_always_set;
 
 /// The port of DNS, which uses UDP and TCP.
 const DNS_PORT: u16 = 53;
@@ -185,7 +187,9 @@ impl Rules {
         let targets = self.targets(attempt);
         let contact = self.contact(attempt, &targets, access);
         if let Some(database) = database(attempt, &targets, access) {
-            self.obstacle = Some(obstacles::foreign_database(&contact, database, &targets));
+            let withheld = self.withheld_variable(attempt.caller, database, &targets);
+            let withheld = withheld.map(|variable| (program_of(attempt.caller), variable));
+            self.obstacle = Some(obstacles::foreign_database(&contact, database, &targets, withheld));
             // The obstacle names the address, so its name lookup is not reported again.
             self.entries.retain(|entry| {
                 entry.usage != Usage::DatagramPeer || port_of(&entry.address) != port_of(address)
@@ -196,6 +200,20 @@ impl Rules {
             self.entries.push(Entry { address: address.clone(), usage: *usage, contact, is_undecided });
         }
         self.obstacle.is_none() && access != Access::Refused
+    }
+
+    /// Returns a variable that would have led the caller to the audit's server, but has not reached it.
+    fn withheld_variable<'t>(
+        &self,
+        caller: u32,
+        database: Database,
+        targets: &'t [Target],
+    ) -> Option<&'t str> {
+        // The `psql` that loads a schema does not get the job's variables.
+        let environ =
+            fs::read(format!("/proc/{caller}/environ")).ok().filter(|_| self.actor != Actor::Schema)?;
+        let used = targets.iter().map(|target| target.variable.as_str()).filter(|name| is_always_set(name));
+        used.chain([database.audit_variable()]).find(|name| lacks_variable(&environ, name))
     }
 
     /// Returns the settings that name the attempt's address or, if there are none, those that name only its

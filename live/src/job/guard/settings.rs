@@ -180,6 +180,15 @@ impl Settings {
     }
 }
 
+/// Returns `true` if the content of a process's `environ` shows that it was started without a variable. A
+/// process that has overwritten that memory with its title shows nothing.
+pub(super) fn lacks_variable(environ: &[u8], variable: &str) -> bool {
+    let environ = String::from_utf8_lossy(environ);
+    environ
+        .split_terminator('\0')
+        .all(|entry| entry.split_once('=').is_some_and(|(name, _)| name != variable))
+}
+
 fn is_name_character(character: char) -> bool {
     character.is_ascii_alphanumeric() || character == '_'
 }

@@ -98,6 +98,11 @@ impl Database {
         }
     }
 
+    /// Returns the variable with the URL of the audit's own server of this kind.
+    pub(super) fn audit_variable(self) -> &'static str {
+        if self == Database::Redis { "REDIS_URL" } else { "DATABASE_URL" }
+    }
+
     fn default_port(self) -> Option<u16> {
         PRODUCTS.iter().find(|product| product.database == self).map(|product| product.ports[0])
     }

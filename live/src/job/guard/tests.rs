@@ -3,7 +3,7 @@
 use fencepost_scenarios::internal::job::Job;
 
 use super::rules::{CONTACTS_MAX, Rules, Unlisted};
-use super::settings::{Settings, Source};
+use super::settings::{Settings, Source, lacks_variable};
 use super::targets::{self, Database};
 use crate::intercept::{Address, Attempt, Usage};
 
@@ -152,4 +152,10 @@ fn a_server_on_the_port_of_multicast_dns_is_no_name_lookup() {
         admits(53, Usage::Connection) && admits(5353, Usage::Datagram) && admits(5353, Usage::DatagramPeer)
     );
     assert!(!admits(5353, Usage::Connection));
+}
+
+#[test]
+fn a_variable_is_missing_only_from_an_intact_environment() {
+    let environments: [&[u8]; 4] = [b"", b"A=DB_HOST=1\0", b"A=1\0DB_HOST=\0", b"worker: idle\0\0\0"];
+    assert_eq!(environments.map(|environ| lacks_variable(environ, "DB_HOST")), [true, true, false, false]);
 }

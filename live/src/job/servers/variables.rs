@@ -65,11 +65,15 @@ const REMOVED: [&str; 9] = [
     "SPRING_DATA_REDIS_PASSWORD",
 ];
 
+/// Returns `true` if the audit sets this variable for every job.
+pub(crate) fn is_always_set(name: &str) -> bool {
+    REPLACED.iter().flat_map(|(_, names)| names.split(' ')).any(|variable| variable == name)
+}
+
 /// Returns `true` if the job does not inherit the address of a server in this variable. `outranking` is the
 /// list that [`set_variables`] gets.
 pub(crate) fn is_replaced(name: &str, outranking: &[&'static str]) -> bool {
-    let replaced = REPLACED.iter().flat_map(|(_, names)| names.split(' '));
-    replaced.chain(outranking.iter().copied()).chain(REMOVED).any(|variable| variable == name)
+    is_always_set(name) || outranking.contains(&name) || REMOVED.contains(&name)
 }
 
 /// Points a command at the `ports` of Redis, the database and each endpoint, in that order.

@@ -16,6 +16,7 @@ pub(crate) mod sockets;
 mod supervisor;
 
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Sender};
 use std::{fmt, io};
@@ -70,6 +71,20 @@ pub(crate) trait Policy: Send + Sync {
     fn record_unreadable(&self, caller: u32, reason: &str);
 }
 
+/// The reason why connections cannot be watched.
+#[derive(Debug)]
+pub(crate) struct Unwatchable {
+    pub(crate) reason: String,
+    /// An instruction that removes that reason, if one is known.
+    pub(crate) remedy: Option<&'static str>,
+}
+
+impl From<io::Error> for Unwatchable {
+    fn from(error: io::Error) -> Unwatchable {
+        Unwatchable { reason: error.to_string(), remedy: None }
+    }
+}
+
 type Task = Box<dyn FnOnce() + Send>;
 
 /// A thread whose children are watched. A filter belongs to one thread, so the rest of this process is unaffected.
@@ -79,12 +94,17 @@ pub(crate) struct Interceptor {
 
 impl Interceptor {
     /// Starts the thread, and shows by experiment that its calls and its children can be watched.
-    pub(crate) fn start(policy: Arc<dyn Policy>) -> io::Result<Interceptor> {
+    pub(crate) fn start(policy: Arc<dyn Policy>) -> Result<Interceptor, Unwatchable> {
         let (tasks, queue) = mpsc::channel::<Task>();
         background(move || queue.into_iter().for_each(|task| task()))?;
         let interceptor = Interceptor { tasks };
         supervisor::start(&interceptor, policy)?;
         Ok(interceptor)
+    }
+
+    /// Returns a phrase such as "a snap" if a program needs privileges that the watch keeps it from gaining.
+    pub(crate) fn denied_privileges(&self, program: &Path) -> Option<&'static str> {
+        supervisor::denied_privileges(self, program)
     }
 
     /// Runs a task on the watched thread, and waits for its result.

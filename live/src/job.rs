@@ -107,6 +107,13 @@ impl<'a> JobAuditor<'a> {
     /// Fails if a server that the job needs is missing, or if the data cannot be prepared.
     pub fn run(&mut self, only: Option<Schedule>, operator: &Operator<'_>) -> Result<JobAudit, Error> {
         let mut audit = self.run_guarded(only, operator).map_err(|error| self.redacted(error))?;
+        if let Some(obstacle) = &mut audit.obstacle
+            && audit.servers.is_empty()
+            && self.guard.obstacle().is_none()
+            && let Some(advice) = self.guard.advice_on_privileges(self.job)
+        {
+            obstacle.advice = format!("{advice} {}", obstacle.advice);
+        }
         publish(&mut audit, &self.guard, &mut self.secrets);
         Ok(audit)
     }
@@ -180,6 +187,9 @@ impl<'a> JobAuditor<'a> {
             return error;
         }
         let mut message = error.to_string();
+        if matches!(error, Error::Process(ProcessError::Failed { .. })) {
+            message.extend(self.guard.advice_on_privileges(self.job).map(|advice| format!("\n{advice}")));
+        }
         for contact in self.guard.contacts().iter().filter(|contact| contact.access != Access::Refused) {
             message += &format!("\nBefore that, a connection was made to {contact}.");
         }

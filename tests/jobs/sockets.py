@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import signal
 import socket
 import sys
 
@@ -37,6 +38,20 @@ def datagrams(port: str) -> None:
         with contextlib.suppress(ConnectionRefusedError):
             client.connect(address)
             client.send(b"c")
+
+
+def interrupted() -> None:
+    """Fails if a timer's signal leaves many sockets unconnected. Python takes `EINTR` for a connection in progress."""
+    signal.signal(signal.SIGALRM, lambda *_: None)
+    attempts, connections = 100, 0
+    with socket.create_server(("127.0.0.1", 0), backlog=attempts) as server:
+        signal.setitimer(signal.ITIMER_REAL, 0.005, 0.005)
+        for _ in range(attempts):
+            with socket.create_connection(server.getsockname()) as client, contextlib.suppress(OSError):
+                connections += client.getpeername() == server.getsockname()
+    signal.setitimer(signal.ITIMER_REAL, 0)
+    if connections < attempts * 0.8:
+        sys.exit(f"only {connections} of {attempts} sockets are connected")
 
 
 def own() -> None:

@@ -16,6 +16,8 @@ use rustix::event::{PollFd, PollFlags, poll};
 const ARCHITECTURE: u32 = if cfg!(target_arch = "x86_64") { 0xC000_003E } else { 0xC000_00B7 };
 /// The first number of the x32 calls, which have the architecture of x86-64 but other structures.
 const X32_CALLS: u32 = 0x4000_0000;
+/// The kernel's `SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP`.
+const SYNC_WAKE_UP: libc::c_ulong = 1;
 
 /// Returns `true` if a call has the numbers and structures of this program.
 pub(super) fn is_native(call: &seccomp_data) -> bool {
@@ -58,7 +60,7 @@ impl Listener {
     pub(super) fn install() -> io::Result<Listener> {
         // Without the second flag, older kernels slow every filtered process down to mitigate Spectre.
         let flags = libc::SECCOMP_FILTER_FLAG_NEW_LISTENER | libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW;
-        // From Linux 5.19, a signal need not interrupt a call that is being decided.
+        // From Linux 5.19, a signal need not interrupt a call that has been received.
         let install = || {
             Self::install_with(flags | libc::SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV)
                 .or_else(|_| Self::install_with(flags))
@@ -81,7 +83,12 @@ impl Listener {
             return Err(io::Error::last_os_error());
         }
         // SAFETY: With `NEW_LISTENER`, the result is a new descriptor that nothing else owns.
-        Ok(Listener(unsafe { OwnedFd::from_raw_fd(descriptor as RawFd) }))
+        let listener = Listener(unsafe { OwnedFd::from_raw_fd(descriptor as RawFd) });
+        // A signal can interrupt a call until it is received. From Linux 6.6, the receiver can wake on the
+        // processor that the caller has just left, instead of waiting for another.
+        // SAFETY: The request takes its flags by value.
+        unsafe { libc::ioctl(listener.0.as_raw_fd(), libc::SECCOMP_IOCTL_NOTIF_SET_FLAGS, SYNC_WAKE_UP) };
+        Ok(listener)
     }
 
     /// Waits for the next suspended call. Returns `None` once no process has the filter.

@@ -7,24 +7,30 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::thread;
 
 use libc::{mmsghdr, msghdr, seccomp_notif};
-use rustix::thread::{Gid, Uid, set_thread_res_gid, set_thread_res_uid};
+use rustix::thread::{Gid, Uid, no_new_privs, set_thread_res_gid, set_thread_res_uid};
 
 use super::seccomp::{Listener, is_native};
-use super::{Address, Attempt, Interceptor, Policy, Usage};
+use super::{Address, Attempt, Interceptor, Policy, Unwatchable, Usage};
 use crate::process::background;
 
 /// The most messages that the kernel sends in one call, `UIO_MAXIOV`.
 const MESSAGES_MAX: u64 = 1024;
 
-pub(super) fn start(interceptor: &Interceptor, policy: Arc<dyn Policy>) -> io::Result<()> {
+pub(super) fn start(interceptor: &Interceptor, policy: Arc<dyn Policy>) -> Result<(), Unwatchable> {
     let listener =
-        interceptor.run(Listener::install)?.map_err(|error| because("seccomp is unavailable", &error))?;
+        Arc::new(interceptor.run(Listener::install)?.map_err(|error| refusal(&error, &release()))?);
+    // A signal can interrupt a call that has not been received, and Python takes an interrupted `connect` for
+    // one in progress. No call may therefore wait for the decision about another, which can take a name lookup.
+    let (receiver, (received, calls)) = (Arc::clone(&listener), mpsc::channel());
     background(move || {
-        while let Some(call) = listener.receive() {
+        _ = std::iter::from_fn(|| receiver.receive()).try_for_each(|call| received.send(call))
+    })?;
+    background(move || {
+        for call in calls {
             let errno = decide(&listener, &call, &*policy);
             // Before Linux 5.5, a call cannot be continued. The probe then fails instead of hanging.
             if listener.respond(&call, errno).is_err() {
@@ -33,22 +39,77 @@ pub(super) fn start(interceptor: &Interceptor, policy: Arc<dyn Policy>) -> io::R
         }
     })?;
     // Under Yama, only an ancestor can read a process's memory, so a daemon must not be adopted by `init`.
-    rustix::process::set_child_subreaper(Some(rustix::process::getpid()))?;
+    rustix::process::set_child_subreaper(Some(rustix::process::getpid())).map_err(io::Error::from)?;
     interceptor.run(probe)?
 }
 
 /// Shows that a suspended call can proceed, and that the memory of a child can be read.
-fn probe() -> io::Result<()> {
-    UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).map_err(|error| because("a watched call fails", &error))?;
+fn probe() -> Result<(), Unwatchable> {
+    UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).map_err(|error| match error.raw_os_error() {
+        Some(libc::ENOSYS) => Unwatchable {
+            reason: format!("Linux {} cannot continue a suspended call", release()),
+            remedy: Some("run the audit on Linux 5.5 or newer"),
+        },
+        _ => Unwatchable { reason: format!("a watched call fails: {error}"), remedy: None },
+    })?;
     // The shell waits for a command.
     let mut child = Command::new("/bin/sh").env_clear().stdin(Stdio::piped()).spawn()?;
     let memory = Memory::of(child.id());
     child.wait()?;
-    memory.map(drop).map_err(|error| because("the memory of a child process cannot be read", &error))
+    memory.map(drop).map_err(|error| Unwatchable {
+        reason: format!("the memory of a child process cannot be read: {error}"),
+        remedy: Some(
+            "run the audit where a process may debug its children, as kernel.yama.ptrace_scope=1 allows",
+        ),
+    })
 }
 
-fn because(problem: &str, error: &io::Error) -> io::Error {
-    io::Error::other(format!("{problem}: {error}"))
+/// Returns the version that the kernel reports.
+fn release() -> String {
+    fs::read_to_string("/proc/sys/kernel/osrelease")
+        .map_or("unknown".to_owned(), |text| text.trim().to_owned())
+}
+
+/// Explains the error with which a kernel of some `release` has refused the filter.
+fn refusal(error: &io::Error, release: &str) -> Unwatchable {
+    let taken = "another seccomp listener already watches this process, and Linux allows only one";
+    let (reason, remedy) = match error.raw_os_error() {
+        Some(libc::EBUSY) if release.to_lowercase().contains("microsoft") => (
+            format!("{taken}. WSL 2 installs one for mirrored networking"),
+            Some("set networkingMode=nat in .wslconfig and restart WSL"),
+        ),
+        Some(libc::EBUSY) => {
+            (taken.to_owned(), Some("run the audit outside the sandbox or container that has installed it"))
+        }
+        Some(libc::EINVAL) => (
+            format!("the kernel, which reports version {release}, has no seccomp listeners"),
+            Some("run the audit directly on Linux 5.5 or newer, and not under an emulator such as gVisor"),
+        ),
+        Some(libc::ENOSYS | libc::EPERM | libc::EACCES) => (
+            format!("the seccomp system call is blocked or missing: {error}"),
+            Some("run the audit outside any sandbox or emulator that withholds that call"),
+        ),
+        _ => (format!("the seccomp filter cannot be installed: {error}"), None),
+    };
+    Unwatchable { reason, remedy }
+}
+
+pub(super) fn denied_privileges(interceptor: &Interceptor, program: &Path) -> Option<&'static str> {
+    // Root has nothing to gain, and a flag that the audit has inherited is not the watch's doing.
+    let user = rustix::process::geteuid();
+    if user.is_root() || no_new_privs().ok()? || !interceptor.run(no_new_privs).ok()?.ok()? {
+        return None;
+    }
+    let target = program.canonicalize().ok()?;
+    let file = target.metadata().ok().filter(fs::Metadata::is_file)?;
+    if file.mode() & libc::S_ISUID != 0 && file.uid() != user.as_raw() {
+        Some("a setuid program")
+    } else if rustix::fs::getxattr(&target, "security.capability", &mut [0; 32]).is_ok() {
+        Some("a program with file capabilities")
+    } else {
+        // Each command of a snap is a link to snapd's launcher, which runs the privileged `snap-confine`.
+        target.ends_with("bin/snap").then_some("a snap")
+    }
 }
 
 /// Returns the error with which a call is to fail, if any. A call whose address is unknown never proceeds.
@@ -156,5 +217,26 @@ fn decode(bytes: &[u8], caller: u32) -> Option<Address> {
             )))
         }
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refused_filter_is_explained_by_its_own_cause() {
+        for (errno, release, cause, remedy) in [
+            (libc::EBUSY, "6.6.87.2-microsoft-standard-WSL2", "mirrored networking", "networkingMode=nat"),
+            (libc::EBUSY, "6.8.0", "another seccomp listener", "outside the sandbox"),
+            (libc::EINVAL, "4.4.0", "reports version 4.4.0", "gVisor"),
+            (libc::EPERM, "6.8.0", "blocked", "outside any sandbox"),
+        ] {
+            let refusal = refusal(&io::Error::from_raw_os_error(errno), release);
+            assert!(
+                refusal.reason.contains(cause) && refusal.remedy.unwrap().contains(remedy),
+                "{refusal:?}"
+            );
+        }
     }
 }

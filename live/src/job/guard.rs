@@ -3,7 +3,8 @@
 //! An audit runs the job dozens of times, so one forgotten URL would repeat its writes on a real server.
 //! `intercept` suspends each connection of the job and asks the guard whether it may proceed. `settings`
 //! reads the job's variables and `.env` files, `targets` finds the addresses in them, `rules` decides one
-//! connection, and `obstacles` words the reason if the audit must stop.
+//! connection, and `obstacles` words the reason if the audit must stop. `programs` finds the programs of a
+//! job, some of which cannot run under the watch.
 //!
 //! # Example
 //!
@@ -22,6 +23,7 @@
 //! ends the run, and the audit starts again once the user has decided.
 
 mod obstacles;
+mod programs;
 mod rules;
 mod settings;
 mod targets;
@@ -39,7 +41,7 @@ use fencepost_scenarios::internal::job::{Actor, Contact, Job, Obstacle};
 use super::servers::schema::Schema;
 use crate::Error;
 use crate::intercept::sockets::all_receivers;
-use crate::intercept::{Address, Attempt, Interceptor, Policy};
+use crate::intercept::{Address, Attempt, Interceptor, Policy, Unwatchable};
 use crate::process::{self, Context, Process, lock};
 use rules::{Rules, Unlisted};
 use settings::Settings;
@@ -105,19 +107,37 @@ impl Guard {
         };
         let rules = Mutex::new(Rules::new(job, settings, unlisted));
         let shared = Arc::new(Shared { rules, is_halted: AtomicBool::new(false) });
-        let interceptor = Interceptor::start(shared.clone()).map_err(|error| error.to_string());
-        match &interceptor {
-            Err(reason) if job.is_isolated => Err(Error::Refused(format!(
-                "--isolate cannot be enforced, because connections cannot be watched here: {reason}\n\
-                 run the audit on Linux 5.5 or newer, or remove the setting and check the job's addresses yourself"
-            ))),
-            Err(_) => {
+        let interceptor = match Interceptor::start(shared.clone()) {
+            Ok(interceptor) => Ok(interceptor),
+            Err(Unwatchable { reason, remedy }) if job.is_isolated => {
+                let remedy = remedy.map(|remedy| format!("{remedy}; otherwise ")).unwrap_or_default();
+                return Err(Error::Refused(format!(
+                    "--isolate cannot be enforced, because connections cannot be watched here: {reason}\n\
+                     {remedy}remove the setting only where none of your servers can be reached, as in \
+                     `docker run --network none`"
+                )));
+            }
+            Err(Unwatchable { reason, remedy }) => {
                 // No connection can be refused, so the settings are the only evidence of a real database.
                 shared.update(Rules::check_settings);
-                Ok(Guard { shared, interceptor, outranking })
+                Err(reason + &remedy.map(|remedy| format!("; to watch them, {remedy}")).unwrap_or_default())
             }
-            Ok(_) => Ok(Guard { shared, interceptor, outranking }),
-        }
+        };
+        Ok(Guard { shared, interceptor, outranking })
+    }
+
+    /// Returns sentences for a job that has failed to start, if one of its programs needs privileges that the
+    /// watch denies.
+    pub(crate) fn advice_on_privileges(&self, job: &Job) -> Option<String> {
+        let interceptor = self.interceptor.as_ref().ok()?;
+        programs::of(job).into_iter().find_map(|program| {
+            let kind = interceptor.denied_privileges(&program)?;
+            Some(format!(
+                "{} is {kind}, and cannot gain its privileges while the audit watches its connections \
+                 (no_new_privs). Use a program that needs none, such as one installed from an archive.",
+                program.display()
+            ))
+        })
     }
 
     /// Returns the reason why connections cannot be watched, if they cannot.

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::net::{TcpListener, TcpStream, UdpSocket};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::os::unix::net::UnixListener;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
@@ -299,6 +299,15 @@ fn real_jobs_that_are_isolated_keep_their_own_sockets_and_send_no_datagram() {
 }
 
 #[test]
+#[ignore = "needs Linux 5.19, Python and Redis: .ci/full runs it"]
+fn real_jobs_are_not_interrupted_while_another_connection_is_decided() {
+    let sandbox = sandbox("signals");
+    let mut command = audit(&sandbox, "python3 sockets.py own", "--isolate");
+    command.args(["--setup", "python3 sockets.py interrupted & python3 sockets.py interrupted && wait $!"]);
+    sandbox.run(command, 0);
+}
+
+#[test]
 #[ignore = "needs seccomp, Python and Redis: .ci/full runs it"]
 fn real_jobs_wait_for_the_consent_of_a_user_at_a_terminal() {
     let (sandbox, other) = (sandbox("terminal"), Bystander::new());
@@ -321,7 +330,13 @@ fn real_jobs_that_cannot_be_watched_have_their_settings_checked() {
     let (sandbox, other) = (sandbox("unwatched"), Bystander::new());
     let unwatched =
         |flags| through("unwatchable", &[], &audit(&sandbox, "touch ran; python3 sockets.py own", flags));
-    assert_says(&sandbox.run(unwatched("--isolate"), 2).stderr, &["--isolate cannot be enforced"]);
+    assert_says(
+        &sandbox.run(unwatched("--isolate"), 2).stderr,
+        &["--isolate cannot be enforced", "seccomp system call is blocked", "--network none"],
+    );
+    // An audit's job already has a listener.
+    let nested = format!("'{}' audit --job true --isolate", env!("CARGO_BIN_EXE_fencepost"));
+    assert_says(&sandbox.run(audit(&sandbox, &nested, "--isolate"), 5).stdout, &["another seccomp listener"]);
 
     let url = format!("mysql://{}/app", other.address());
     let mut command = unwatched("");
@@ -339,4 +354,27 @@ fn real_jobs_that_cannot_be_watched_have_their_settings_checked() {
     let ran = sandbox.run(command, 0);
     assert!(ran.stderr.starts_with("warning: The job's connections cannot be watched"), "{}", ran.stderr);
     assert_says(&ran.stdout, &["No race was found in the job. The job's connections cannot be watched"]);
+}
+
+#[test]
+#[ignore = "needs seccomp and Redis: .ci/full runs it"]
+fn real_jobs_that_need_privileges_are_told_that_the_watch_denies_them() {
+    // A flag that the tests have inherited is not the watch's doing.
+    if fs::read_to_string("/proc/self/status").unwrap().contains("NoNewPrivs:\t1") {
+        return;
+    }
+    let sandbox = sandbox("privileges");
+    fs::create_dir(sandbox.path("bin")).unwrap();
+    for (name, text) in [("bin/snap", "#!/bin/sh\nexit 1"), ("start", "#!/bin/sh\nexec bin/node job.js")] {
+        fs::write(sandbox.path(name), text).unwrap();
+        fs::set_permissions(sandbox.path(name), fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    symlink("snap", sandbox.path("bin/node")).unwrap();
+    for (job, flags, code, is_denied) in
+        [("./start", "", 5, true), ("true", "--setup bin/node", 2, true), ("false", "", 5, false)]
+    {
+        let ran = sandbox.run(unprivileged(&sandbox, &audit(&sandbox, job, flags)), code);
+        let output = (ran.stdout + &ran.stderr).replace('\n', " ");
+        assert_eq!(output.contains("bin/node is a snap"), is_denied, "{output}");
+    }
 }

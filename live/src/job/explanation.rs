@@ -34,19 +34,21 @@ pub(crate) mod timeline;
 pub(crate) mod untested;
 pub(crate) mod wording;
 
-use fencepost_scenarios::internal::job::{Anomaly, Difference, Finding, Harm, Mistake, Schedule};
+use std::collections::BTreeSet;
+
+use fencepost_scenarios::internal::job::{Anomaly, Difference, Finding, Harm, Mistake, Schedule, Setting};
 
 use self::cycle::History;
 use self::mistake::find_mistake;
 use self::tally::Outcome;
 use self::timeline::timeline_of;
-use self::wording::explain_ambiguity;
+use self::wording::{explain_ambiguity, flags_for};
 use super::comparison::crash::Crash;
 use super::comparison::hold::Hold;
-use super::comparison::participation::writes;
+use super::comparison::participation::{write_attempts, writes};
 use super::comparison::profile::Profile;
 use super::comparison::verdict::{Ambiguity, Verdict};
-use super::record::state::Row;
+use super::record::state::{Place, Row};
 use super::record::{A, B, Fault, Participant, Record, Trial};
 use super::runner::Experiment;
 
@@ -100,7 +102,13 @@ pub(crate) fn outcome_of(
             failed(Finding { harm: Harm::FailedCheck, message, ..finding(differences) })
         }
         Verdict::Inconclusive(ambiguity, differences) => {
-            let reason = explain_ambiguity(&ambiguity, &differences);
+            let mut reason = explain_ambiguity(&ambiguity, &differences);
+            if let Some(place) = place_in_doubt(&ambiguity, record, profile, &differences) {
+                let flag = flags_for(Setting::Ignore, [place].into_iter());
+                reason += &format!(
+                    " The doubt concerns only {place}. If that holds no data that matters, add {flag}."
+                );
+            }
             let finding = finding(differences);
             // The run may be correct, so it gets no mistake, except the one that is the very reason for the
             // doubt.
@@ -110,6 +118,31 @@ pub(crate) fn outcome_of(
             Outcome::Inconclusive(reason, Some(Box::new(as_uncertain(finding, mistake))))
         }
     }
+}
+
+/// Returns the one table or key in which work was skipped or repeated, unless the job changes nothing else.
+fn place_in_doubt<'d>(
+    ambiguity: &Ambiguity,
+    record: &Record,
+    profile: &'d Profile,
+    differences: &'d [Difference],
+) -> Option<&'d String> {
+    let changed: BTreeSet<&Place> = profile.traces.iter().flat_map(|trace| trace.changes.places()).collect();
+    let mut names: BTreeSet<&String> = differences.iter().map(|difference| &difference.place).collect();
+    match ambiguity {
+        Ambiguity::SkippedWork => {
+            let successful = (0..record.instances.len()).filter(|instance| record.has_succeeded(*instance));
+            let rejected: Vec<_> = successful
+                .flat_map(|instance| write_attempts(&record.of(instance), profile).rejected)
+                .collect();
+            let places = changed.iter().filter(|place| rejected.iter().any(|write| write.mentions(place)));
+            names.extend(places.map(|place| &place.name));
+        }
+        Ambiguity::RepeatedWork
+            if differences.iter().all(|difference| difference.harm != Harm::Unrefused) => {}
+        _ => return None,
+    }
+    names.first().copied().filter(|_| names.len() == 1 && changed.len() > 1)
 }
 
 /// Returns the name of a lock that A has left behind without any lifetime or time, and that has kept B out.

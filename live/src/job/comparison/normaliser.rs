@@ -63,7 +63,7 @@ pub(crate) struct Normaliser {
     pub(crate) noise: Noise,
     /// The columns whose masked values refer to each other.
     links: Links,
-    /// The records of locks and heartbeats, and the channels that wake the job's instances. They are left
+    /// The records of locks, heartbeats and fixed windows, and the channels that wake the job's instances. They are left
     /// out, because they rightly depend on the interleaving.
     coordination: BTreeSet<Identity>,
     /// The names of the columns that hold a lock in a row of data, such as `tasks.locked_by`. They are left
@@ -145,6 +145,18 @@ impl Normaliser {
         normaliser
             .coordination
             .extend(surviving.iter().filter(|record| is_subscribed(&record.place)).cloned());
+        // The count of a fixed window starts again whenever the clock says so, and so cannot be compared between
+        // runs. If the job changes nothing else, a comparison that may need repeating is still better than none.
+        let changes = || {
+            serial_runs.values().flat_map(|serial| serial.state.rows.added().map(|row| (row, &serial.state)))
+        };
+        let is_of_window = |(row, state): &(&Row, &State)| {
+            state.lifetimes.contains_key(&row.place.name) && mask.has_current_period(&row.place.name)
+        };
+        if !changes().all(|change| is_of_window(&change)) {
+            normaliser.coordination.extend(changes().filter(is_of_window).map(|(row, _)| identity(row)));
+        }
+
         for trace in traces {
             for (name, lifetime) in trace.observations.values().flatten().flat_map(|state| &state.lifetimes) {
                 let longest = normaliser.lifetimes.entry(pattern(name)).or_default();

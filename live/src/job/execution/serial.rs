@@ -14,7 +14,7 @@ use crate::job::comparison::normaliser::Normaliser;
 use crate::job::record::Program;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::serial::{ClockAdvance, Order, SerialRun};
-use crate::job::record::state::State;
+use crate::job::record::state::{Row, State};
 use crate::job::runner::{Abort, Purpose};
 
 /// The number of requests after each of which the state is read. Each reading queries every server, so beyond
@@ -130,14 +130,19 @@ fn late_work(testbed: &mut Testbed<'_>, state: &State) -> Result<Option<Duration
     let normaliser = Normaliser::plain(testbed.mask, testbed.job);
     let started = Instant::now();
     let mut data = normaliser.normalise(state, &ClockAdvance::default());
-    let mut delay = None;
+    let (lifetimes, mut delay) = (&state.lifetimes, None);
     while started.elapsed() < LATE_WORK_MAX {
         thread::sleep(LATE_WORK_SAMPLING);
         let Ok(state) = testbed.servers.read()? else { continue };
         let current = normaliser.normalise(&state, &ClockAdvance::default());
-        if current != data {
-            (data, delay) = (current, Some(started.elapsed()));
+        // A key that expires is no work of the service.
+        let has_expired = |(row, count): (&Row, i64)| {
+            count < 0 && row.lifetime_names().any(|name| lifetimes.contains_key(&name))
+        };
+        if !current.minus(&data).iter().all(has_expired) {
+            delay = Some(started.elapsed());
         }
+        data = current;
     }
     Ok(delay)
 }

@@ -40,6 +40,8 @@ const FINE_OFFSET: f64 = 110.0;
 const REACH_HOURS: f64 = 25.0;
 /// The reach of a wide mask: ten years.
 const WIDE_REACH_HOURS: f64 = 87_600.0;
+/// The usual lengths of a fixed window, up to that in which an audit is likely to end.
+const PERIODS: [f64; 10] = [5.0, 10.0, 15.0, 20.0, 30.0, 60.0, 120.0, 300.0, 600.0, 900.0];
 /// The number of digits in which a Unix time has its whole seconds.
 const SECONDS_DIGITS: usize = 10;
 /// The length from which a word can be a generated identifier: 64 bits in hexadecimal.
@@ -153,6 +155,17 @@ impl Mask {
         self.text(text).split(|letter: char| !letter.is_ascii_digit()).any(is_date)
     }
 
+    /// Returns `true` if a name has the number of a current period, such as that of the minutes since 1970.
+    pub(crate) fn has_current_period(&self, name: &str) -> bool {
+        let is_current = |number: f64| {
+            // The audit can run for a long time after its origin, and the period can have begun before it.
+            PERIODS.iter().any(|period| (-period..HOUR).contains(&(number * period - self.origin)))
+        };
+        WORD.find_iter(name)
+            .filter_map(|word| word.as_str().parse::<u32>().ok())
+            .any(|number| is_current(number.into()))
+    }
+
     /// Moves times in a text back, as if the time `by` had passed. A time is moved only if it lies between
     /// the recent past and the end of that skip. Others, such as a birthday or a distant due date, are data.
     pub(crate) fn aged(&self, text: &str, by: Duration) -> String {
@@ -255,6 +268,14 @@ mod tests {
         assert_eq!(mask.text("1772366410 1772367300 1772368200"), "<time> <time +15 min> <time +30 min>");
         let aged = Mask { age: Duration::from_secs(7_200), ..MASK };
         assert_eq!(aged.text("1772359200 1772373600 1772380800"), "<time> <time> <time +4 h>");
+    }
+
+    #[test]
+    fn the_number_of_the_current_minute_is_noticed() {
+        assert!(
+            MASK.has_current_period("requests:29539440:ana") && MASK.has_current_period("requests:29539445")
+        );
+        assert!(!MASK.has_current_period("order:29539400") && !MASK.has_current_period("order:17"));
     }
 
     #[test]

@@ -13,7 +13,7 @@ use super::fix::FixSearch;
 use super::fix::candidates::candidates_for;
 use super::record::exchange::Server;
 use super::recording::RECORD_TO;
-use super::repetition::{audit_after_runs, audit_later_runs};
+use super::repetition::{EarlySeries, audit_after_runs, audit_later_runs, period_of, run_series};
 use super::search::{Scope, SearchResult};
 use super::servers::handshake::{Handshakes, UnsupportedFeature};
 use super::variants::{Variant, audit_variants, effective, search_on};
@@ -92,15 +92,20 @@ impl Attempt<'_> {
 
         // A recording is not pruned, so that a test can show that pruning changes no verdict.
         let scope = if std::env::var_os(RECORD_TO).is_some() { Scope::Exhaustive } else { Scope::Pruned };
+        let (period, mut early_series) = (period_of(&audit.job), EarlySeries::new());
         let search_results = audit_variants(&mut self.testbed, self.variants, audit, |testbed, audit| {
-            search_on(testbed, audit, scope, "racing")
+            // After an error, the series is run again in its own turn, which reports that.
+            search_on(testbed, audit, scope, "racing", &mut |testbed, profile| {
+                early_series
+                    .extend(run_series(testbed, profile, period).map(|runs| (testbed.is_equal, runs)));
+            })
         })?;
         if audit.only.is_some() || audit.obstacle.is_some() || audit.failure().is_some() {
             return Ok(search_results);
         }
 
         let Some((variant, search_results)) =
-            audit_later_runs(&mut self.testbed, variants, &search_results, audit)?
+            audit_later_runs(&mut self.testbed, variants, &search_results, early_series, audit)?
         else {
             return Ok(Vec::new());
         };

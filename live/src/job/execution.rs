@@ -31,7 +31,7 @@ mod check;
 pub(crate) mod client;
 mod idle;
 mod instance;
-mod parallel;
+pub(crate) mod parallel;
 pub(crate) mod placeholder;
 mod run;
 pub(crate) mod serial;

@@ -113,7 +113,7 @@ impl FixSearch<'_, '_> {
         if self.testbed.has_distinct_instances() && !others.is_empty() {
             let search_results =
                 audit_variants(self.testbed, others, &mut JobAudit::untested(job, None), |testbed, audit| {
-                    search_on(testbed, audit, Scope::SerialOnly, "running the job alone")
+                    search_on(testbed, audit, Scope::SerialOnly, "running the job alone", &mut |_, _| {})
                 });
             // If those runs fail, `attempt` has nothing to compare with, and reports a fix as untested.
             self.search_results.extend(search_results.unwrap_or_default());
@@ -145,7 +145,7 @@ impl FixSearch<'_, '_> {
         let mut audit = JobAudit::untested(job, None);
 
         let search_results = audit_variants(self.testbed, self.variants, &mut audit, |testbed, audit| {
-            search_on(testbed, audit, scope, stage)
+            search_on(testbed, audit, scope, stage, &mut |_, _| {})
         })?;
         if let Some(message) = self.testbed.relays.as_ref().and_then(Relays::error) {
             return Err(Error::Refused(message));

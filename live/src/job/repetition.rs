@@ -8,10 +8,10 @@
 mod boundary;
 mod second_runs;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
 
-use fencepost_scenarios::internal::job::{JobAudit, Obstacle, Schedule};
+use fencepost_scenarios::internal::job::{Job, JobAudit, Obstacle, Schedule};
 
 use self::boundary::{RUNS_MAX, Series};
 use self::second_runs::first_runs_to_try;
@@ -49,8 +49,21 @@ fn earlier_programs(schedule: Schedule, testbed: &Testbed<'_>) -> Vec<Program> {
     named.map(|(program, _)| program).chain(in_turn(testbed, schedule.earlier_runs.into())).collect()
 }
 
+/// The series that have been run ahead of time, by whether the instances had equal values.
+pub(crate) type EarlySeries = BTreeMap<bool, Vec<SerialRun>>;
+
+/// Returns the distance between two runs of a series that should be alike. `job` is the user's: the rival that
+/// `variants` makes from placeholders is the job with other values.
+pub(crate) fn period_of(job: &Job) -> usize {
+    1 + usize::from(job.has_rival())
+}
+
 /// Repeats the selected variant until nothing new is to be expected.
-fn run_series(testbed: &mut Testbed<'_>, profile: &Profile, period: usize) -> Result<Vec<SerialRun>, Abort> {
+pub(crate) fn run_series(
+    testbed: &mut Testbed<'_>,
+    profile: &Profile,
+    period: usize,
+) -> Result<Vec<SerialRun>, Abort> {
     // A process that starts early has a stale reading of its clock, and a worker would find the work of the next.
     let bears_early_start = |trace: &Trace| {
         !trace.is_worker && trace.holds.iter().all(|hold| !hold.is_timed() || hold.is_deleted)
@@ -74,15 +87,17 @@ fn plan<'a>(
     testbed: &mut Testbed<'a>,
     variants: &'a [Variant],
     search_results: &[SearchResult],
+    mut early_series: EarlySeries,
     audit: &mut JobAudit,
 ) -> Result<Vec<Stage<'a>>, Error> {
     let (mut stages, mut moving, mut run_count) = (Vec::new(), BTreeSet::new(), RUNS_MAX);
-    // If the user gave no rival, `variants` has made one from the job with other values.
-    let interchangeable = !audit.job.has_rival();
-    let period = if interchangeable { 1 } else { 2 };
+    let period = period_of(&audit.job);
     for (index, (variant, SearchResult { profile, .. })) in variants.iter().zip(search_results).enumerate() {
         variant.select(testbed);
-        let runs = match run_series(testbed, profile, period) {
+        let runs = match early_series
+            .remove(&testbed.is_equal)
+            .map_or_else(|| run_series(testbed, profile, period), Ok)
+        {
             Ok(runs) => runs,
             Err(Abort::Fatal(error)) => return Err(error),
             Err(Abort::Limit(problem, _)) => {
@@ -95,7 +110,7 @@ fn plan<'a>(
 
         let mut starts = Vec::new();
         if index == 0 && variant.job.has_rival() {
-            let first_runs = first_runs_to_try(&runs, interchangeable).into_iter();
+            let first_runs = first_runs_to_try(&runs, !audit.job.has_rival()).into_iter();
             starts.extend(first_runs.map(|has_run| (Schedule { has_run, ..Schedule::LOCKSTEP }, false)));
         }
         let series = Series::new(&runs, period, &profile.normaliser);
@@ -139,11 +154,14 @@ pub(crate) fn audit_later_runs<'a>(
     testbed: &mut Testbed<'a>,
     variants: &'a [Variant],
     search_results: &[SearchResult],
+    early_series: EarlySeries,
     audit: &mut JobAudit,
 ) -> Result<Option<(&'a Variant, Vec<SearchResult>)>, Error> {
     (testbed.operator.stage)("repeating the job to find a limit");
     let mut untested = None;
-    for Stage { variant, start, may_be_refused } in plan(testbed, variants, search_results, audit)? {
+    for Stage { variant, start, may_be_refused } in
+        plan(testbed, variants, search_results, early_series, audit)?
+    {
         let mut stage_audit = JobAudit::untested(&audit.job, None);
         // The cautions are about a crash, and those have been tested.
         let scope = if start.earlier_runs > 0 { Scope::Decisive } else { Scope::Pruned };
@@ -202,7 +220,7 @@ pub(crate) fn audit_after_runs<'a>(
     }
 
     let search_results = audit_variants(testbed, slice::from_ref(variant), audit, |testbed, audit| {
-        search_on(testbed, audit, scope, &stage)
+        search_on(testbed, audit, scope, &stage, &mut |_, _| {})
     });
     // A replay of the finding must start from the same data.
     for finding in audit.results.iter_mut().flat_map(|result| &mut result.finding) {

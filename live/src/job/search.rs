@@ -261,9 +261,14 @@ impl Search<'_> {
         if self.job.has_rival() && self.scope != Scope::SerialOnly {
             self.followers = self.find_followers().map_err(Abort::into_error)?;
         }
-        for (index, condition) in Condition::ALL.into_iter().enumerate() {
+        let mut conditions: Vec<_> = Condition::ALL.into_iter().enumerate().collect();
+        // Each trial of `wait` takes seconds, which a fix that fails in any case is not worth.
+        if matches!(self.scope, Scope::Fix(_)) {
+            conditions.sort_by_key(|(_, condition)| *condition == Condition::Wait);
+        }
+        for (turn, &(index, condition)) in conditions.iter().enumerate() {
             // The plan of a condition can depend on the trials of those before it.
-            self.pending = Condition::ALL[index..].iter().flat_map(|later| self.plan(*later, only)).collect();
+            self.pending = conditions[turn..].iter().flat_map(|(_, later)| self.plan(*later, only)).collect();
             // Whatever breaks under a weak condition would break under the stronger ones too. A caution such
             // as `kill` is still tested, unless the job breaks without a fault and `--require` does not name
             // it.

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{Job, JobAudit, Schedule, Variety};
 
+use super::execution::parallel::SpareWork;
 use super::execution::placeholder::has_placeholders;
 use super::execution::testbed::Testbed;
 use super::recording::{RECORD_TO, Recording};
@@ -53,15 +54,16 @@ pub(crate) fn variants_of(job: &Job, only: Option<Schedule>) -> Vec<Variant> {
 }
 
 /// Runs the search for the selected variant, as the `stage` that the user's progress names.
-pub(crate) fn search_on(
-    testbed: &mut Testbed<'_>,
+pub(crate) fn search_on<'a>(
+    testbed: &mut Testbed<'a>,
     audit: &mut JobAudit,
     scope: Scope,
     stage: &str,
+    spare_work: SpareWork<'_, 'a>,
 ) -> Result<Option<SearchResult>, Error> {
     let (operator, blank) = (testbed.operator, audit.clone());
     (operator.stage)(&if testbed.is_equal { format!("{stage}, equal values") } else { stage.to_owned() });
-    testbed.with_runner(audit.only.is_some() || scope == Scope::SerialOnly, |runner| {
+    testbed.with_runner(audit.only.is_some() || scope == Scope::SerialOnly, spare_work, |runner| {
         *audit = blank.clone();
         let Some(path) = std::env::var_os(RECORD_TO).filter(|_| scope == Scope::Exhaustive) else {
             return run_search(runner, audit, scope, operator.progress);

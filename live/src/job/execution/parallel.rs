@@ -4,6 +4,8 @@
 //! The lanes start on these, so that the result is often ready when the search asks for it. Serial runs, and any trial
 //! that was not announced, such as the repetition of a failure, run on the first testbed.
 //!
+//! A trial of `wait` is mostly sleep. It is left to a lane, while the first testbed does other work.
+//!
 //! A lane only saves time. If it fails in any way, its work falls to the first testbed, which reports any error that
 //! occurs there too.
 
@@ -14,6 +16,7 @@ use std::thread;
 use std::time::Duration;
 
 use fencepost_logs::internal::Secrets;
+use fencepost_scenarios::internal::job::Condition;
 
 use super::testbed::copy::Blueprint;
 use super::testbed::{Pace, Testbed};
@@ -24,7 +27,7 @@ use crate::job::record::serial::{Order, SerialRun};
 use crate::job::record::{ServerInfo, Trial};
 use crate::job::runner::{Abort, Experiment, Purpose, Runner};
 use crate::job::servers::relay::Relays;
-use crate::job::servers::tables::Watch;
+use crate::job::servers::tables::{Tables, Watch};
 use crate::process::lock;
 
 /// The most experiments that run at once by default. Each lane starts a database, and two copies of a service.
@@ -51,11 +54,17 @@ struct Queue {
     started: BTreeSet<String>,
     running: BTreeSet<String>,
     finished: BTreeMap<String, Trial>,
+    /// The number of lanes that have started and not failed.
+    lanes: usize,
+}
+
+fn is_wait(experiment: &Experiment) -> bool {
+    experiment.schedule.condition == Condition::Wait
 }
 
 impl Queue {
-    fn start_next(&mut self) -> Option<Experiment> {
-        let experiment = self.waiting.pop_front()?;
+    fn start_next(&mut self, is_eligible: fn(&Experiment) -> bool) -> Option<Experiment> {
+        let experiment = self.waiting.remove(self.waiting.iter().position(is_eligible)?)?;
         self.started.insert(experiment.key());
         self.running.insert(experiment.key());
         Some(experiment)
@@ -83,15 +92,19 @@ impl Shared {
         let is_over = || self.is_over.load(Ordering::Relaxed);
         let queue =
             self.changed.wait_while(lock(&self.queue), |queue| queue.waiting.is_empty() && !is_over());
-        queue.unwrap_or_else(PoisonError::into_inner).start_next().filter(|_| !is_over())
+        queue.unwrap_or_else(PoisonError::into_inner).start_next(|_| true).filter(|_| !is_over())
     }
 }
+
+/// Work for the first testbed while it has to wait for a lane's trial of `wait`. It is done at most once.
+pub(crate) type SpareWork<'w, 'a> = &'w mut dyn FnMut(&mut Testbed<'a>, &Profile);
 
 /// The first testbed, and the queue from which the lanes help it. Dropping it ends them.
 struct Parallel<'p, 'a> {
     testbed: &'p mut Testbed<'a>,
     shared: &'p Shared,
     has_lanes: bool,
+    spare_work: Option<SpareWork<'p, 'a>>,
 }
 
 impl Drop for Parallel<'_, '_> {
@@ -112,26 +125,33 @@ struct LaneReport {
     has_missed_changes: bool,
 }
 
-impl Testbed<'_> {
+impl<'a> Testbed<'a> {
     /// Calls `search` with a runner that uses up to `--parallel` sets of servers, or with `is_single` only this one.
     ///
     /// If a run turns out to have changed a table that was not being read, `search` is called again.
     pub(crate) fn with_runner<T>(
         &mut self,
         is_single: bool,
+        spare_work: SpareWork<'_, 'a>,
         mut search: impl FnMut(&mut dyn Runner) -> T,
     ) -> T {
         // Half of a trial is spent waiting, so there is work for one more than there are processors.
         let default = || thread::available_parallelism().map_or(1, |count| DEFAULT_MAX.min(count.get() + 1));
         let lane_count = if is_single { 0 } else { self.job.parallel.unwrap_or_else(default) - 1 };
         loop {
+            let was_selective = self.servers.tables.as_ref().is_some_and(|tables| !tables.watch.has_failed);
             let blueprint = (lane_count > 0).then(|| self.blueprint()).transpose();
             let (shared, original) = (Shared::default(), blueprint.as_ref().ok().and_then(Option::as_ref));
             let (result, reports) = thread::scope(|scope| {
                 let shared = &shared;
                 let start = |blueprint| scope.spawn(move || run_lane(blueprint, shared));
                 let lanes: Vec<_> = (0..lane_count).filter_map(|_| original.map(start)).collect();
-                let result = search(&mut Parallel { testbed: self, shared, has_lanes: !lanes.is_empty() });
+                let result = search(&mut Parallel {
+                    testbed: self,
+                    shared,
+                    has_lanes: !lanes.is_empty(),
+                    spare_work: Some(&mut *spare_work),
+                });
                 let join = |lane: thread::ScopedJoinHandle<'_, _>| {
                     lane.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
                 };
@@ -148,10 +168,12 @@ impl Testbed<'_> {
                      further copy of the service did not start.",
                 );
             }
-            if !self.servers.has_missed_changes() && reports.iter().all(|report| !report.has_missed_changes) {
+            self.servers.has_missed_changes();
+            let Some(Tables { watch, .. }) = &mut self.servers.tables else { return result };
+            watch.has_failed |= reports.iter().any(|report| report.has_missed_changes);
+            if !(was_selective && watch.has_failed) {
                 return result;
             }
-            self.servers.tables.iter_mut().for_each(|tables| tables.watch.has_failed = true);
         }
     }
 }
@@ -173,6 +195,7 @@ fn run_lane(blueprint: &Blueprint<'_>, shared: &Shared) -> LaneReport {
         Err(error) => return LaneReport { error: Some(error), ..LaneReport::default() },
     };
 
+    lock(&shared.queue).lanes += 1;
     let (mut profile, mut error) = (None, None);
     while error.is_none()
         && let Some(experiment) = shared.next()
@@ -191,6 +214,7 @@ fn run_lane(blueprint: &Blueprint<'_>, shared: &Shared) -> LaneReport {
         };
         shared.finish(&experiment, trial);
     }
+    lock(&shared.queue).lanes -= 1;
     LaneReport { error, has_missed_changes: profile.is_some() && testbed.servers.has_missed_changes() }
 }
 
@@ -214,20 +238,29 @@ impl Runner for Parallel<'_, '_> {
         let key = experiment.key();
         loop {
             let mut queue = lock(&self.shared.queue);
+            let is_for_lane = is_wait(experiment)
+                && queue.lanes > 0
+                && queue.waiting.iter().any(|other| other.key() == key);
             if self.testbed.is_stopped() {
                 return Err(Error::Interrupted.into());
             } else if let Some(trial) = queue.finished.remove(&key) {
                 return Ok(Some(trial));
-            } else if !queue.running.contains(&key) {
+            } else if !queue.running.contains(&key) && !is_for_lane {
                 queue.waiting.retain(|other| other.key() != key);
                 queue.started.insert(key);
                 drop(queue);
                 return self.testbed.trial(profile, experiment);
             }
 
-            // A lane is running it, so this testbed is free for the next one.
-            let Some(next) = queue.start_next() else {
-                drop(self.shared.changed.wait_timeout(queue, POLL));
+            // A lane has it, so this testbed is free for the next one.
+            let Some(next) = queue.start_next(|next| !is_wait(next)) else {
+                match self.spare_work.take_if(|_| is_wait(experiment)) {
+                    Some(work) => {
+                        drop(queue);
+                        work(self.testbed, profile);
+                    }
+                    None => drop(self.shared.changed.wait_timeout(queue, POLL)),
+                }
                 continue;
             };
             drop(queue);

@@ -225,6 +225,8 @@ impl Search<'_> {
     /// repetition therefore waits for a short lease or a session timeout in real time. It is judged against
     /// new serial runs, which shows whether the data differs even without a race.
     fn confirm(&mut self, experiment: &Experiment, first: Box<Finding>) -> Result<Outcome, Abort> {
+        // The search will probably end here.
+        self.runner.expect(&self.profile, Vec::new());
         let expiry = experiment.expiry.as_ref().filter(|_| first.schedule.condition == Condition::Expiry);
         let has_transaction =
             self.profile.trace(first.schedule).exchanges.iter().any(|sent| sent.summary.is_in_transaction);

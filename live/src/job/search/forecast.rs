@@ -18,7 +18,12 @@ impl Search<'_> {
         let mut experiments = Vec::new();
         // The last schedule that is expected to be pruned or to run, with the expected behaviour of B in it.
         let mut latest = None::<(Schedule, Footprint)>;
-        for &schedule in &self.pending {
+        // If `order` fails, no other condition is tried. After that, the slow trials of `wait` should start first.
+        let has_order = self.pending.front().is_some_and(|next| next.condition == Condition::Order);
+        let mut schedules: Vec<Schedule> = self.pending.iter().copied().collect();
+        schedules.retain(|schedule| !has_order || schedule.condition == Condition::Order);
+        schedules.sort_by_key(|schedule| schedule.condition != Condition::Wait);
+        for schedule in schedules {
             if let Some(earlier) = preceding(schedule) {
                 let guess =
                     latest.take().filter(|(guessed, _)| *guessed == earlier).map(|(_, footprint)| footprint);

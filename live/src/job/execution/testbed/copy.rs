@@ -6,13 +6,16 @@
 use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::internal::job::Job;
 
-use super::Testbed;
+use super::{Pace, Testbed};
 use crate::Error;
 use crate::job::execution::placeholder::Identity;
 use crate::job::guard::Guard;
 use crate::job::operator::Operator;
+use crate::job::record::JOB;
 use crate::job::record::mask::Mask;
 use crate::job::record::patch::Patch;
+use crate::job::record::serial::Order;
+use crate::job::runner::{Abort, Purpose, Runner};
 use crate::job::servers::{Servers, Snapshot};
 
 /// All that another thread needs to run the same trials.
@@ -21,6 +24,7 @@ pub(crate) struct Blueprint<'a> {
     guard: &'a Guard,
     data: Snapshot,
     mask: Mask,
+    pace: Pace,
     identities: [Identity; 2],
     is_equal: bool,
     refuses_tls_in_url: bool,
@@ -37,6 +41,7 @@ impl<'a> Testbed<'a> {
             guard: self.guard,
             data: self.servers.snapshot()?,
             mask: self.mask,
+            pace: self.pace,
             identities: self.identities.clone(),
             is_equal: self.is_equal,
             refuses_tls_in_url: self.refuses_tls_in_url,
@@ -57,6 +62,7 @@ impl<'a> Testbed<'a> {
             guard,
             data,
             mask,
+            pace,
             identities,
             is_equal,
             refuses_tls_in_url,
@@ -65,16 +71,24 @@ impl<'a> Testbed<'a> {
         } = blueprint;
         let mut testbed = Testbed {
             mask: *mask,
+            pace: *pace,
             identities: identities.clone(),
             is_equal: *is_equal,
             refuses_tls_in_url: *refuses_tls_in_url,
             is_copy: true,
             ..Testbed::on(Servers::start_copy(job, data)?, job, &[], guard, operator, secrets)
         };
+        // A service sends more requests for its first call, and a patch that delays a release relies on Redis having
+        // cached its script.
+        let mut programs = vec![JOB, testbed.rival()];
+        programs.retain(|program| {
+            testbed.is_service(*program) || matches!(patch, Some(Patch::LateRelease { .. }))
+        });
+        testbed.serial(&Order::of(&programs), Purpose::Compare).map_err(Abort::into_error)?;
+
         testbed.servers.derive_keys(*derives_keys);
-        match patch {
-            Some(patch) => testbed.apply(patch, *derives_keys)?,
-            None => testbed.reset(false)?,
+        if let Some(patch) = patch {
+            testbed.apply(patch, *derives_keys)?;
         }
         Ok(testbed)
     }

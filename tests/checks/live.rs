@@ -7,6 +7,8 @@ mod audit_stores;
 mod consensus;
 mod evidence;
 mod job_fixes;
+mod job_frameworks;
+mod job_search;
 mod job_setup;
 mod jobs;
 mod known_failures;

@@ -397,6 +397,32 @@ def mailed_secret() -> None:
         call({"secret": OWNER}, {"Idempotency-Key": "welcome"})
 
 
+def mailed_code() -> None:
+    """As `mailed_secret`, but with a short code, and a second run is refused."""
+    if sql("SELECT state FROM tasks WHERE id = 1") != "new":
+        sys.exit("A code has been sent.")
+    code = str(random.randrange(10**5, 10**6))
+    call({"code": code}, {"Idempotency-Key": "login"})
+    sql("UPDATE tasks SET state = %s WHERE id = 1", code)
+
+
+def outbox() -> None:
+    """Sends each message at least once."""
+    sql("SELECT pg_advisory_lock(1)", on="lock")
+    if sql("SELECT state FROM tasks WHERE id = 1") == "new":
+        call({"task": 1})
+        sql("UPDATE tasks SET state = 'done' WHERE id = 1")
+
+
+def limited_claim() -> None:
+    """A correct claim behind a rate limiter, whose two rows either instance may create."""
+    for name in ("window", "hits"):
+        sql("INSERT INTO counters VALUES (%s, 0) ON CONFLICT DO NOTHING", name)
+    sql("UPDATE counters SET hits = hits + 1 WHERE name = 'hits'")
+    if not sql("UPDATE tasks SET state = %s WHERE id = 1 AND state = 'new'", sys.argv[2]):
+        sys.exit("The task is taken.")
+
+
 def traced_call() -> None:
     """The bodies of its calls differ only in a value that is not stored."""
     if not keys().exists("sent"):

@@ -11,7 +11,8 @@ mod second_runs;
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
 
-use fencepost_scenarios::internal::job::{Job, JobAudit, Obstacle, Schedule};
+use fencepost_scenarios::audit::Status;
+use fencepost_scenarios::internal::job::{Condition, Job, JobAudit, Obstacle, Schedule};
 
 use self::boundary::{RUNS_MAX, Series};
 use self::second_runs::first_runs_to_try;
@@ -178,6 +179,16 @@ pub(crate) fn audit_later_runs<'a>(
             *audit = stage_audit;
             return Ok(Some((variant, result?)));
         } else {
+            // A condition that cannot be brought about here, as when no work is left to take over, keeps its result.
+            for result in stage_audit
+                .results
+                .iter_mut()
+                .filter(|result| result.schedules == 0 && result.finding.is_none())
+            {
+                if start.earlier_runs > 0 && result.condition != Condition::Order {
+                    result.status = Status::NotTested;
+                }
+            }
             let notes = audit.notes.clone();
             merge(audit, &stage_audit);
             (audit.notes, audit.untried) = (notes, stage_audit.untried);

@@ -471,7 +471,8 @@ impl Search<'_> {
                 .first
                 .get_or_insert_with(|| explain_crash(&crash, &trial.record, &self.profile, schedule));
         }
-        self.crashes.has_competed |= has_competed;
+        // After a further switch, B may only have run once A had finished.
+        self.crashes.has_competed |= has_competed && schedule.switches == Switches::None;
     }
 
     /// Returns the behaviour of B at the stop of an `order` schedule, or `None` if that takes a run to find

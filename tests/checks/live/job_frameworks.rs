@@ -16,18 +16,18 @@ fn assert_verdicts(framework: &str) {
 
 #[test]
 #[ignore = "needs PostgreSQL and Django: .ci/full runs it"]
-fn real_framework_django_fails_only_without_its_row_lock() {
+fn real_job_in_django_fails_only_without_its_row_lock() {
     assert_verdicts("django");
 }
 
 #[test]
 #[ignore = "needs PostgreSQL and Laravel: .ci/full runs it"]
-fn real_framework_laravel_fails_only_without_its_row_lock() {
+fn real_job_in_laravel_fails_only_without_its_row_lock() {
     assert_verdicts("laravel");
 }
 
 #[test]
 #[ignore = "needs PostgreSQL, Redis and Rails: .ci/full runs it"]
-fn real_framework_rails_fails_only_without_its_row_lock() {
+fn real_job_in_rails_fails_only_without_its_row_lock() {
     assert_verdicts("rails");
 }

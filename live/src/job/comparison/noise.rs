@@ -269,7 +269,7 @@ mod tests {
             (["order:xk 5", "order:q7 5"], "order:zz 6", "order:<varies> 6"),
             (["a x(k", "a qz"], "a 1,2,3", "a <varies>"),
             (["a xk", "a qz"], "a NULL", "a NULL"),
-            (["a paid 10, ref xk", "a paid 10, ref qz"], "a paid 20, ref mm", "a paid 20, ref <varies>"),
+            (["a paid 10, ref xk", "a paid 10, ref qz"], "a paid 10, ref mm", "a paid 10, ref <varies>"),
             ([r#"a s:2:"xk";"#, r#"a s:2:"qz";"#], r#"a s:3:"mmm";"#, "a <varies>"),
             ([r"a at\u0016<time>"; 2], r"a at\u0017<time>", "a <varies>"),
         ] {

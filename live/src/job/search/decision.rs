@@ -202,15 +202,16 @@ impl Search<'_> {
             Verdict::Serializable(_) => false,
         };
         let has_fault = !matches!(schedule.condition, Condition::Order | Condition::Wait);
-        // Without a fault, only an instance that has written nothing can have left its item to a later run.
+        // Without a fault, work can have been left to a later run only if an instance has written nothing, or if records
+        // are missing and none is wrong. Later runs could also overwrite a wrong value, but that is no repair.
         let has_given_up = |instance| writes(&record.of(instance), &self.profile).is_empty();
-        let is_pending = match has_fault {
-            true => has_left_work(record, &self.profile),
-            false => {
-                matches!(verdict, Verdict::Violation(_))
-                    && !self.job.has_rival()
-                    && [A, B].into_iter().any(has_given_up)
+        let is_missing = |difference: &Difference| difference.is_count && difference.harm == Harm::Lost;
+        let is_pending = match &verdict {
+            _ if has_fault => has_left_work(record, &self.profile),
+            Verdict::Violation(differences) if !self.job.has_rival() => {
+                [A, B].into_iter().any(has_given_up) || differences.iter().all(is_missing)
             }
+            _ => false,
         };
         let may_heal = is_undone && is_pending && !trial.notes.is_stuck;
         if !matches!(verdict, Verdict::Serializable(_)) {

@@ -11,7 +11,7 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::internal::job::{Condition, Finding, Harm, Schedule};
+use fencepost_scenarios::internal::job::{Condition, Finding, Harm, Schedule, Switches};
 
 use super::Search;
 use crate::job::comparison::trace::Trace;
@@ -62,9 +62,8 @@ impl Search<'_> {
             let idle_work = self.data_after(&[other, program, program])?.minus(&after_other);
             if idle_work.places().len() < work.places().len() {
                 let takes = work.removed().any(|row| produced.added().any(|added| added == row));
-                let creates = after_other
-                    .added()
-                    .any(|row| produced.added().chain(alone.added()).all(|known| known != row));
+                let joint_effect = work.minus(&alone);
+                let creates = joint_effect.added().any(|row| after_other.added().any(|added| added == row));
                 followers.push(Follower { program, consumes: takes && creates });
             }
         }
@@ -184,9 +183,9 @@ impl Search<'_> {
     fn splits_items(&self, schedule: Schedule) -> bool {
         let (of_a, of_b) = (self.profile.trace(schedule), self.profile.rival_trace(schedule));
         let has_items = |trace: &Trace| (1..trace.exchanges.len()).any(|stop| is_between_items(trace, stop));
-        match schedule.stop {
+        match schedule.stop.filter(|_| schedule.switches == Switches::None) {
             Some(stop) => self.only_produces(of_a) && is_between_items(of_a, stop),
-            // In lockstep, each instance interrupts the other at every request.
+            // When they take turns, each instance interrupts the other.
             None => [of_a, of_b].iter().any(|trace| self.only_produces(trace) && has_items(trace)),
         }
     }

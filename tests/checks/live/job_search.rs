@@ -1,0 +1,125 @@
+//! The parts of `fencepost audit --job` that lie outside one search, and so outside the recordings: limits, further
+//! servers and the budget.
+
+use std::fs;
+use std::process::Command;
+
+use serde_json::Value;
+
+use super::jobs::{ROOT, audit};
+use super::{Sandbox, assert_says};
+
+/// Returns a sandbox whose `schema.sql` has a plan with a limit, and then some more SQL.
+fn with_plan(name: &str, limit: u32, more: &str) -> Sandbox {
+    let sandbox = Sandbox::new(name);
+    let schema = format!(
+        "CREATE TABLE plans AS SELECT {limit} AS projects_max; CREATE TABLE projects (id serial PRIMARY KEY); {more}"
+    );
+    fs::write(sandbox.path("schema.sql"), schema).unwrap();
+    sandbox
+}
+
+fn audit_quota(sandbox: &Sandbox, lock: &str, flags: &str) -> Command {
+    let job = format!("psql -qXv ON_ERROR_STOP=1 -v lock='{lock}' -f '{ROOT}/tests/jobs/shell/quota.sql'");
+    audit(sandbox, &job, &format!("--schema schema.sql {flags}"))
+}
+
+#[test]
+#[ignore = "needs PostgreSQL: .ci/full runs it"]
+fn real_jobs_are_raced_at_their_limit() {
+    let sandbox = with_plan("job-limit", 20, "");
+    let ran = sandbox.run(audit_quota(&sandbox, "", ""), 1);
+    assert_says(&ran.stdout, &["the data of 19 earlier runs", "+after-19"]);
+    let schedule = ran.stdout.split_whitespace().find(|word| word.starts_with("order:")).unwrap();
+    sandbox.run(audit_quota(&sandbox, "", &format!("--schedule {schedule}")), 1);
+
+    let ran = sandbox.run(audit_quota(&sandbox, "FOR UPDATE", ""), 0);
+    assert!(!ran.stdout.contains("No limit"), "{}", ran.stdout);
+}
+
+#[test]
+#[ignore = "needs PostgreSQL: .ci/full runs it"]
+fn real_jobs_that_reach_no_limit_pass_with_the_name_of_what_they_count() {
+    let sandbox = with_plan("job-far-limit", 100, "");
+    let ran = sandbox.run(audit_quota(&sandbox, "", ""), 0);
+    assert_says(&ran.stdout, &["No limit was reached in 21 serial runs", "the number of rows in projects"]);
+}
+
+#[test]
+#[ignore = "needs PostgreSQL: .ci/full runs it"]
+fn real_jobs_get_the_same_results_on_any_number_of_servers() {
+    // A copy that ran this again would have other rows.
+    let sandbox = with_plan("job-parallel", 3, "ALTER TABLE plans ADD id uuid DEFAULT gen_random_uuid();");
+    for (lock, code) in [("", 1), ("FOR UPDATE", 0)] {
+        let [one, four] = [1, 4].map(|count| {
+            let ran = sandbox.run(audit_quota(&sandbox, lock, &format!("--parallel {count} --json -")), code);
+            assert!(!ran.stderr.contains("--parallel"), "{}", ran.stderr);
+            let card: Value = serde_json::from_str(&ran.stdout).unwrap();
+            let result = |check: &Value| {
+                [&check["status"], &check["schedules"], &check["finding"]["schedule"]].map(Value::clone)
+            };
+            card["checks"].as_array().unwrap().iter().map(result).collect::<Vec<_>>()
+        });
+        assert_eq!(one, four);
+    }
+}
+
+#[test]
+#[ignore = "needs PostgreSQL: .ci/full runs it"]
+fn real_jobs_are_compared_in_a_table_that_only_a_trigger_changes_in_a_race() {
+    let sandbox = Sandbox::new("job-trigger");
+    let schema = "CREATE TABLE seats (takers int); INSERT INTO seats VALUES (0); CREATE TABLE alarms (takers int);
+        CREATE FUNCTION alarm() RETURNS trigger LANGUAGE plpgsql
+            AS 'BEGIN INSERT INTO alarms VALUES (new.takers); RETURN new; END';
+        CREATE TRIGGER crowded AFTER UPDATE ON seats FOR EACH ROW WHEN (new.takers > 1) EXECUTE FUNCTION alarm();";
+    fs::write(sandbox.path("schema.sql"), schema).unwrap();
+    let job = "psql -qXc 'UPDATE seats SET takers = takers + 1' -c 'UPDATE seats SET takers = takers - 1' \
+               -c 'INSERT INTO seats SELECT NULL'";
+    for count in [1, 3] {
+        let ran = sandbox.run(audit(&sandbox, job, &format!("--schema schema.sql --parallel {count}")), 5);
+        assert_says(&ran.stdout, &["--ignore alarms"]);
+    }
+}
+
+#[test]
+#[ignore = "needs PostgreSQL: .ci/full runs it"]
+fn real_jobs_do_not_pass_once_the_budget_has_ended() {
+    let sandbox = with_plan("job-budget", 3, "");
+    let job = "psql -qXc 'INSERT INTO projects DEFAULT VALUES' && sleep 30";
+    let ran = sandbox.run(audit(&sandbox, job, "--schema schema.sql --budget 5s"), 5);
+    assert_says(&ran.stdout, &["the budget ended", "Not tried: all schedules"]);
+    sandbox.assert_clean();
+}
+
+#[test]
+#[ignore = "needs PostgreSQL: .ci/full runs it"]
+fn real_jobs_are_checked_with_the_search_path_of_their_database() {
+    let sandbox = Sandbox::new("job-search-path");
+    let schema = "CREATE SCHEMA app; CREATE TABLE app.visits (n int); ALTER DATABASE fencepost SET search_path TO app;";
+    fs::write(sandbox.path("schema.sql"), schema).unwrap();
+    let mut command = audit(&sandbox, "psql -qXc 'INSERT INTO visits VALUES (1)'", "--schema schema.sql");
+    command.args(["--check", "SELECT min(n) = 1 FROM visits"]);
+    sandbox.run(command, 0);
+}
+
+#[test]
+#[ignore = "needs Redis, PostgreSQL and psycopg: .ci/full runs it"]
+fn real_jobs_have_a_headline_that_names_what_happened() {
+    let sandbox = Sandbox::new("job-headlines");
+    let transfer = |payer| format!("psql -qXv ON_ERROR_STOP=1 -f shell/transfer.sql -v payer={payer}");
+    let mut deadlock = audit(&sandbox, &transfer(1), "--schema shell/shop.sql");
+    deadlock.args(["--rival", &transfer(2)]);
+    let mut stuck = audit(&sandbox, "sh shell/late_expiry.sh", "");
+    stuck.args(["--setup", "redis-cli -u $REDIS_URL RPUSH pending a"]);
+    let outbox =
+        audit(&sandbox, "python3 cases.py outbox", "--schema schema.sql --http PAYMENT_URL --max-wait 1s");
+
+    for (mut command, code, expected) in [
+        (deadlock, 0, ["two instances can deadlock", "--require errors"]),
+        (stuck, 0, ["leaves a stuck lock", "left without an expiry"]),
+        (outbox, 1, ["at-least-once delivery", "--allow session"]),
+    ] {
+        command.current_dir(format!("{ROOT}/tests/jobs"));
+        assert_says(&sandbox.run(command, code).stdout, &expected);
+    }
+}

@@ -1,0 +1,1 @@
+CREATE TABLE counters (name text PRIMARY KEY, hits int NOT NULL);

@@ -1,0 +1,13 @@
+CREATE TABLE orders (id serial PRIMARY KEY, customer text NOT NULL);
+CREATE TABLE order_lines (id serial PRIMARY KEY, order_id int NOT NULL REFERENCES orders, article text NOT NULL);
+CREATE TABLE journal (id serial PRIMARY KEY, previous text NOT NULL, hash text NOT NULL);
+INSERT INTO journal (previous, hash) VALUES ('', md5('opened'));
+CREATE TABLE contacts (id int PRIMARY KEY, email text NOT NULL, updated_at timestamptz NOT NULL);
+CREATE TABLE copies (id int PRIMARY KEY, email text NOT NULL);
+CREATE TABLE syncs (until timestamptz NOT NULL);
+INSERT INTO contacts VALUES (1, 'a@example.com', '2024-05-02'), (2, 'b@example.com', '2024-04-01');
+INSERT INTO copies VALUES (2, 'b@example.com');
+INSERT INTO syncs VALUES ('2024-05-01');
+CREATE TABLE baskets (id int PRIMARY KEY, is_billed boolean NOT NULL);
+CREATE TABLE bills (basket int PRIMARY KEY, number int NOT NULL UNIQUE);
+INSERT INTO baskets VALUES (1, false), (2, false);

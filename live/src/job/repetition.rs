@@ -11,8 +11,7 @@ mod second_runs;
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
 
-use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{Condition, Job, JobAudit, Obstacle, Schedule};
+use fencepost_scenarios::internal::job::{Job, JobAudit, Obstacle, Schedule};
 
 use self::boundary::{RUNS_MAX, Series};
 use self::second_runs::first_runs_to_try;
@@ -23,6 +22,7 @@ use super::execution::testbed::Testbed;
 use super::record::serial::{Order, SerialRun};
 use super::record::{JOB, Program};
 use super::runner::{Abort, Purpose, Runner};
+use super::search::later_runs::has_later_path;
 use super::search::{Scope, SearchResult};
 use super::variants::{Variant, audit_variants, merge, search_on};
 use crate::Error;
@@ -111,7 +111,8 @@ fn plan<'a>(
 
         let mut starts = Vec::new();
         if index == 0 && variant.job.has_rival() {
-            let first_runs = first_runs_to_try(&runs, !audit.job.has_rival()).into_iter();
+            let first_runs =
+                first_runs_to_try(&runs, !audit.job.has_rival(), has_later_path(profile, JOB)).into_iter();
             starts.extend(first_runs.map(|has_run| (Schedule { has_run, ..Schedule::LOCKSTEP }, false)));
         }
         let series = Series::new(&runs, period, &profile.normaliser);
@@ -164,9 +165,7 @@ pub(crate) fn audit_later_runs<'a>(
         plan(testbed, variants, search_results, early_series, audit)?
     {
         let mut stage_audit = JobAudit::untested(&audit.job, None);
-        // The cautions are about a crash, and those have been tested.
-        let scope = if start.earlier_runs > 0 { Scope::Decisive } else { Scope::Pruned };
-        let result = audit_after_runs(start, scope, testbed, variant, &mut stage_audit);
+        let result = audit_after_runs(start, Scope::Decisive, testbed, variant, &mut stage_audit);
 
         // The programs cannot be repeated, as when one is refused as a duplicate. Another stage may still work.
         if let Some(Obstacle { problem, .. }) = &stage_audit.obstacle {
@@ -179,16 +178,6 @@ pub(crate) fn audit_later_runs<'a>(
             *audit = stage_audit;
             return Ok(Some((variant, result?)));
         } else {
-            // A condition that cannot be brought about here, as when no work is left to take over, keeps its result.
-            for result in stage_audit
-                .results
-                .iter_mut()
-                .filter(|result| result.schedules == 0 && result.finding.is_none())
-            {
-                if start.earlier_runs > 0 && result.condition != Condition::Order {
-                    result.status = Status::NotTested;
-                }
-            }
             let notes = audit.notes.clone();
             merge(audit, &stage_audit);
             (audit.notes, audit.untried) = (notes, stage_audit.untried);

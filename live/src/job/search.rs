@@ -34,7 +34,7 @@ mod calibration;
 mod decision;
 mod drain;
 mod forecast;
-mod later_runs;
+pub(crate) mod later_runs;
 mod leases;
 mod plan;
 mod pruning;
@@ -82,6 +82,8 @@ pub(crate) struct Search<'s> {
     footprints: Vec<KnownFootprint>,
     /// The place of a record that the prepared data lacks, and for which the instances therefore cannot race.
     unraced: Option<Place>,
+    /// The `expiry` schedules that have passed or were pruned, with the behaviour of B in each of their experiments.
+    takeovers: Vec<(Schedule, Vec<Footprint>)>,
     leases: Leases,
     followers: Vec<Follower>,
     /// The schedules that are planned and have not been run, in order.
@@ -115,9 +117,9 @@ pub(crate) enum Scope {
     Pruned,
     /// No schedule. This gets the serial runs with which a fix is compared.
     SerialOnly,
-    /// As `Pruned`, but only for `order` and the conditions that can change the exit code.
+    /// As `Pruned`, but only for `order` and the conditions that can change the exit code, and with fewer switches.
     Decisive,
-    /// As `Decisive`, except for the conditions listed. A failure is repeated only if that needs a real wait.
+    /// As `Pruned`, but only for those conditions, except the ones listed. A failure is repeated only if that needs a real wait.
     Fix([Option<Condition>; 2]),
 }
 
@@ -176,6 +178,7 @@ pub(crate) fn run_search(
         unjudged,
         unraced,
         footprints: Vec::new(),
+        takeovers: Vec::new(),
         leases: Leases::new(),
         followers: Vec::new(),
         pending: VecDeque::new(),
@@ -247,7 +250,7 @@ impl Search<'_> {
         match only {
             _ if is_needless => Vec::new(),
             Some(schedule) => (schedule.condition == condition).then_some(schedule).into_iter().collect(),
-            None => schedules_of(&self.profile, self.job.has_rival(), condition, &contended),
+            None => schedules_of(&self.profile, self.job, condition, &contended),
         }
     }
 
@@ -360,22 +363,30 @@ impl Search<'_> {
                 if !std::mem::take(&mut awaits_switches) {
                     break;
                 }
-                let with_switches = schedules_with_switches(&self.profile, &self.footprints);
+                let with_switches =
+                    schedules_with_switches(&self.profile, &self.footprints, self.scope == Scope::Decisive);
                 self.pending = with_switches.into_iter().chain(self.pending.drain(..)).collect();
                 continue;
             };
             progress(self.finished, self.finished + self.pending.len() as u64);
-            match self.equivalent(schedule).filter(|_| may_prune) {
-                Some(footprint) => self.footprints.push(KnownFootprint { schedule, footprint }),
-                None => self.add_schedule(schedule, &mut tally)?,
+            if let Some(footprint) = self.equivalent(schedule).filter(|_| may_prune) {
+                self.footprints.push(KnownFootprint { schedule, footprint });
+            } else if let Some(footprints) = self.equivalent_takeovers(schedule).filter(|_| may_prune) {
+                self.takeovers.push((schedule, footprints));
+            } else {
+                self.add_schedule(schedule, &mut tally)?;
             }
             self.pending.pop_front();
             self.finished += 1;
         }
-        Ok(tally.map_or_else(
-            || without_trials(condition, &self.profile, &self.server_info, self.time_skip),
-            |tally| tally.result(condition),
-        ))
+        Ok(match tally {
+            Some(tally) => tally.result(condition),
+            // The first search has shown whether the condition can be tested. Here, no work may be left to take over.
+            None if self.scope == Scope::Decisive => {
+                ConditionResult::not_tested(condition, "It does not arise after earlier runs.")
+            }
+            None => without_trials(condition, &self.profile, &self.server_info, self.time_skip),
+        })
     }
 
     /// Runs a schedule, and adds its outcomes to the tally of its condition.
@@ -387,6 +398,17 @@ impl Search<'_> {
         if matches!(outcomes.last(), Some(Outcome::Inconclusive(_, None) | Outcome::Unreached)) {
             self.runner.expect(&self.profile, Vec::new());
             outcomes = self.run_schedule(schedule)?;
+        }
+
+        // The footprint of a trial lacks any second run of B.
+        let footprint = |outcome: &Outcome| match outcome {
+            Outcome::Passed(trial, _) if trial.record.instances.len() == 2 => Some(Footprint::of(trial)),
+            _ => None,
+        };
+        if schedule.condition == Condition::Expiry
+            && let Some(footprints) = outcomes.iter().map(footprint).collect()
+        {
+            self.takeovers.push((schedule, footprints));
         }
 
         // An unreached stop makes the result inconclusive only if it is a write. A run may well lack a request that

@@ -70,7 +70,7 @@ impl Conclusion {
                 new(
                     signal,
                     &headline(finding),
-                    &format!("{} {damage}", message(finding)),
+                    &format!("{} {damage} {}", message(finding), after_runs(finding)),
                     &format!("{} {}", cause(finding), at_least_once(finding)),
                 )
             }
@@ -179,6 +179,18 @@ fn untried(audit: &JobAudit) -> String {
     match audit.is_out_of_budget {
         true => format!("Not tried: {}. Raise --budget to try them.", enumeration(&audit.untried)),
         false => String::new(),
+    }
+}
+
+/// Says that a race needs the data of earlier runs, or returns nothing if the prepared data is enough.
+fn after_runs(finding: &Finding) -> String {
+    let runs = match finding.schedule.earlier_runs {
+        0 => return String::new(),
+        count => counted(count.into(), "earlier run"),
+    };
+    match finding.differences.first().is_some_and(|first| first.is_count && first.harm != Harm::Unrefused) {
+        true => format!("That is in addition to what {runs} left."),
+        false => format!("That is after {runs}."),
     }
 }
 

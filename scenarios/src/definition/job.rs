@@ -330,6 +330,11 @@ impl Job {
         !self.allowed.contains(&condition) && (!condition.is_caution() || self.required.contains(&condition))
     }
 
+    /// Returns `true` if the rival is the job again, so that the two differ only in the values of their placeholders.
+    pub fn is_own_rival(&self) -> bool {
+        self.rival.as_ref() == Some(&self.command) && self.rival_request == self.request
+    }
+
     /// Returns `true` if the second instance does something else than the first.
     pub fn has_rival(&self) -> bool {
         self.rival.is_some() || self.rival_request.is_some()

@@ -78,6 +78,8 @@ pub(crate) struct Profile {
     pub(crate) acquires: Fingerprints,
     /// The requests that release a lock.
     pub(crate) releases: Fingerprints,
+    /// The requests that claim an item for some time, and change no other table or key.
+    pub(crate) claims: Fingerprints,
     /// The requests that change the compared data.
     pub(crate) writes: Fingerprints,
     /// The writes of each trace that has any.
@@ -97,6 +99,7 @@ impl Profile {
             solo_behaviour,
             acquires,
             releases,
+            claims: Fingerprints::default(),
             writes,
             write_sets,
             touched,
@@ -146,6 +149,13 @@ impl Profile {
             }
             if !fingerprints.is_empty() {
                 self.write_sets.push(WriteSet { program: trace.program, fingerprints });
+            }
+
+            for hold in trace.holds.iter().filter(|hold| hold.to.is_some() && hold.is_timed()) {
+                let [before, after] = &trace.observations[&hold.from];
+                if after.rows.minus(&before.rows).places().len() == 1 {
+                    self.claims.add(trace.acquire(hold));
+                }
             }
 
             for lock in trace.locks() {

@@ -69,6 +69,12 @@ impl Trace {
         authors.iter().find(|author| author.mentions(&row.place)).unwrap_or(&authors[0])
     }
 
+    /// Returns `true` if it has the same kinds of request and response as another trace, in the same order.
+    pub(crate) fn has_requests_of(&self, other: &Trace) -> bool {
+        let kind = |sent: &Exchange| (sent.id.clone(), sent.summary.answer);
+        self.exchanges.iter().map(kind).eq(other.exchanges.iter().map(kind))
+    }
+
     /// Returns the holds that have proved to be locks.
     pub(crate) fn locks(&self) -> impl Iterator<Item = &Hold> {
         self.holds.iter().filter(|hold| hold.is_lock())

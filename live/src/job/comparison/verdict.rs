@@ -258,8 +258,11 @@ impl<'c> Classifier<'c> {
                     .iter()
                     .any(|difference| named.iter().any(|place| place.name == difference.place))
         };
-        let repeats_differing_write =
-            repeated_writes(self.record, &turns, profile).iter().any(may_cause_difference);
+        let repeated = repeated_writes(self.record, &turns, profile);
+        let repeats_differing_write = repeated.iter().any(may_cause_difference);
+        // A takeover repeats the claim by definition, and not yet the work.
+        let is_takeover =
+            |write: &&Exchange| self.trial.notes.clock_advance.is_some() && profile.claims.contains(write);
 
         let mismatch = Mismatch {
             trial: self.trial,
@@ -271,7 +274,7 @@ impl<'c> Classifier<'c> {
             omitted_instances: self.instances.len() - turns.len(),
             unfinished_instances: self.instances.len() - self.finished_instances().count(),
             // Two instances that divide a batch also make a write that only one makes in the order.
-            repeats_work: lacks_writes && work_split == WorkSplit::Repeated,
+            repeats_work: lacks_writes && !repeated.iter().all(is_takeover),
         };
         // The user has said that data named with `--only` matters, so a rule that only guesses does not
         // apply.

@@ -168,6 +168,10 @@ impl<'a> Testbed<'a> {
                      further copy of the service did not start.",
                 );
             }
+            // A search that was cut short is no pass in any case.
+            if self.is_stopped() {
+                return result;
+            }
             self.servers.has_missed_changes();
             let Some(Tables { watch, .. }) = &mut self.servers.tables else { return result };
             watch.has_failed |= reports.iter().any(|report| report.has_missed_changes);

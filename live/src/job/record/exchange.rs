@@ -272,6 +272,23 @@ impl Exchange {
         self.mentions(place) || self.server == place.server && !self.names.is_disjoint(indirections)
     }
 
+    /// Returns the part of its fingerprint that may read a place, or `None` if it at most writes there.
+    pub(crate) fn read_part(&self, place: &Place) -> Option<&str> {
+        let fingerprint = self.id.fingerprint.as_str();
+        match self.access {
+            _ if !self.mentions(place) || !place.server.is_store() => None,
+            // A write reads in its conditions, its subqueries and its result.
+            Access::Store if place.server.is_database() => {
+                let clauses =
+                    ["select ", " where "].into_iter().filter_map(|clause| fingerprint.find(clause));
+                let updates = fingerprint.find(" returning ").filter(|_| fingerprint.contains("update "));
+                clauses.chain(updates).min().map(|start| &fingerprint[start..])
+            }
+            Access::Store => None,
+            _ => Some(fingerprint),
+        }
+    }
+
     /// Returns `true` if it may change the schema. A `DO` block counts, because it can run any statement.
     pub(crate) fn is_ddl(&self) -> bool {
         let is_ddl = |statement| {

@@ -113,7 +113,6 @@ fn a_result_says_what_it_rests_on() {
         ("logged_skip", "logged that it was refused"),
         ("claim_counted", "counted as another attempt"),
         ("claim_logged", "a takeover left records of its own"),
-        ("transfer_from_snapshot", "A read it from the older snapshot"),
         ("early_snapshot", "B read it from the older snapshot"),
         ("session_level", "B read it from the older snapshot"),
         ("last_row", "took its snapshot before it waited"),
@@ -147,6 +146,12 @@ fn a_result_says_what_it_rests_on() {
         let audit = format!("{:?}", judged(&known_job(name), true, None));
         assert!(audit.contains(expected), "{name}: {audit}");
     }
+}
+
+#[test]
+fn a_read_of_another_table_can_fix_the_snapshot() {
+    let audit = judged(&known_job("transfer_from_snapshot"), true, "order:2".parse().ok());
+    assert!(format!("{audit:?}").contains("A read it from the older snapshot"), "{audit:?}");
 }
 
 #[test]

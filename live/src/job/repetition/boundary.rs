@@ -15,8 +15,8 @@ use crate::job::comparison::normaliser::Normaliser;
 use crate::job::record::Ending;
 use crate::job::record::exchange::{Exchange, words_of};
 use crate::job::record::serial::{ClockAdvance, SerialRun};
-use crate::job::record::state::{Place, Rows};
-use crate::wire::{Access, Answer};
+use crate::job::record::state::Rows;
+use crate::wire::Answer;
 
 /// The most serial runs. They reach a limit of 20.
 pub(super) const RUNS_MAX: usize = 21;
@@ -113,7 +113,7 @@ impl<'s> Series<'s> {
         self.changes[start + 1].iter().for_each(|(row, count)| net_change.add(row.clone(), count));
 
         for place in net_change.places() {
-            let reads: Vec<_> = requests.iter().filter_map(|sent| read_part(sent, place)).collect();
+            let reads: Vec<_> = requests.iter().filter_map(|sent| sent.read_part(place)).collect();
             let rows = net_change.within(place);
             if rows.growth() != 0 && !reads.is_empty() {
                 let unit = if place.server.is_database() { "rows" } else { "items" };
@@ -138,21 +138,5 @@ impl<'s> Series<'s> {
             }
         }
         names
-    }
-}
-
-/// Returns the part of a request that may read a place, or `None` if it at most writes there.
-fn read_part<'e>(sent: &'e Exchange, place: &Place) -> Option<&'e str> {
-    let fingerprint = sent.id.fingerprint.as_str();
-    match sent.access {
-        _ if !sent.mentions(place) || !place.server.is_store() => None,
-        // A write reads in its conditions, its subqueries and its result.
-        Access::Store if place.server.is_database() => {
-            let clauses = ["select ", " where "].into_iter().filter_map(|clause| fingerprint.find(clause));
-            let updates = fingerprint.find(" returning ").filter(|_| fingerprint.contains("update "));
-            clauses.chain(updates).min().map(|start| &fingerprint[start..])
-        }
-        Access::Store => None,
-        _ => Some(fingerprint),
     }
 }

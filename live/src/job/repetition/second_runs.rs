@@ -48,9 +48,17 @@ impl<'s> Work<'s> {
 
 /// Returns the first runs after which the instances must race again, each as whether the job and whether its rival has
 /// run. In `runs`, the two take turns. They are `interchangeable` if they differ only in their placeholders.
-pub(super) fn first_runs_to_try(runs: &[SerialRun], interchangeable: bool) -> Vec<[bool; 2]> {
-    let differs = [0, 1]
-        .map(|first| first + 2 < runs.len() && Work::of(runs, first + 2).exceeds(&Work::of(runs, first)));
+/// `has_later_stage` says that the search has already raced them after one run.
+pub(super) fn first_runs_to_try(
+    runs: &[SerialRun],
+    interchangeable: bool,
+    has_later_stage: bool,
+) -> Vec<[bool; 2]> {
+    let exceeds = |later, earlier| Work::of(runs, later).exceeds(&Work::of(runs, earlier));
+    // Whichever instance goes second may update a record that the first has created for both, such as a counter.
+    let is_raced = |second| interchangeable && has_later_stage && !exceeds(second, 1);
+    let differs =
+        [0, 1].map(|first| first + 2 < runs.len() && exceeds(first + 2, first) && !is_raced(first + 2));
     let stages = [
         ([true, false], differs[0]),
         ([true, true], differs.contains(&true)),

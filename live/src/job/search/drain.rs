@@ -33,6 +33,8 @@ pub(super) struct Follower {
     /// Whether it takes the other's records and turns them into something new. Only such a run can finish postponed
     /// work. Any other may merely overwrite damage, as a report or the invalidation of a cache does.
     consumes: bool,
+    /// Whether it may skip an item without a sign in the data. A program that only marks or deletes the items cannot.
+    may_skip: bool,
 }
 
 /// Returns `true` if a run that only adds records has committed some at a stop, and will add more of the same
@@ -64,10 +66,20 @@ impl Search<'_> {
                 let takes = work.removed().any(|row| produced.added().any(|added| added == row));
                 let joint_effect = work.minus(&alone);
                 let creates = joint_effect.added().any(|row| after_other.added().any(|added| added == row));
-                followers.push(Follower { program, consumes: takes && creates });
+                let may_skip = !takes || self.keeps_position(program, &produced);
+                followers.push(Follower { program, consumes: takes && creates, may_skip });
             }
         }
         Ok(followers)
+    }
+
+    /// Returns `true` if a program reads and changes a place apart from those of the items that were `produced`.
+    fn keeps_position(&self, program: Program, produced: &Rows) -> bool {
+        let of_items = produced.places();
+        self.profile.traces.iter().filter(|trace| trace.program == program).any(|trace| {
+            let mut own_places = trace.changes.places().into_iter().filter(|place| !of_items.contains(place));
+            own_places.any(|place| trace.exchanges.iter().any(|sent| sent.read_part(place).is_some()))
+        })
     }
 
     /// Returns the normalised data after a serial order, which is run if it is not yet known.
@@ -84,7 +96,8 @@ impl Search<'_> {
         // A worker goes on until it has nothing left to do.
         let is_worker =
             |program| self.profile.traces.iter().any(|trace| trace.program == program && trace.is_worker);
-        let programs = self.followers.iter().map(|follower| follower.program);
+        let programs =
+            self.followers.iter().filter(|follower| follower.may_skip).map(|follower| follower.program);
         programs
             .filter(|program| experiment.schedule.condition == Condition::Order && !is_worker(*program))
             .map(|program| Experiment { next_run: Some(program), ..experiment.clone() })

@@ -7,10 +7,11 @@ use fencepost_scenarios::internal::job::{Condition, Schedule};
 
 use super::{Search, preceding};
 use crate::job::comparison::footprint::Footprint;
+use crate::job::record::Wait;
 use crate::job::runner::Experiment;
 
 /// The most schedules that are guessed at a time. The guess is made again after each one, with what that has shown.
-const SCHEDULES_MAX: usize = 16;
+const SCHEDULES_MAX: usize = 20;
 
 impl Search<'_> {
     /// Returns the likely experiments of the pending schedules, in order.
@@ -23,7 +24,7 @@ impl Search<'_> {
         let mut schedules: Vec<Schedule> = self.pending.iter().copied().collect();
         schedules.retain(|schedule| !has_order || schedule.condition == Condition::Order);
         schedules.sort_by_key(|schedule| schedule.condition != Condition::Wait);
-        for schedule in schedules {
+        for schedule in schedules.into_iter().take(SCHEDULES_MAX) {
             if let Some(earlier) = preceding(schedule) {
                 let guess =
                     latest.take().filter(|(guessed, _)| *guessed == earlier).map(|(_, footprint)| footprint);
@@ -32,27 +33,35 @@ impl Search<'_> {
                     continue;
                 }
             }
-            if let Some(experiment) = self.likely_experiment(schedule) {
+            for experiment in self.likely_experiments(schedule) {
                 let drains = self.drains_of(&experiment);
                 experiments.extend([experiment].into_iter().chain(drains));
-            }
-            if experiments.len() >= SCHEDULES_MAX {
-                break;
             }
         }
         experiments.retain(|experiment| !self.unjudged.contains_key(&experiment.key()));
         experiments
     }
 
-    /// Returns the first experiment of a schedule, if the leases that are known or likely so far suggest one.
-    fn likely_experiment(&self, schedule: Schedule) -> Option<Experiment> {
-        let expiry = match schedule.condition {
-            Condition::Expiry => Some(self.known_lease(schedule, schedule.stop?)?),
-            Condition::Kill | Condition::LostResponse => {
-                self.known_lease(schedule, self.stop_of_crash(schedule)?)
+    /// Returns the experiments of a schedule, as far as the leases that are known or likely so far suggest them.
+    fn likely_experiments(&self, schedule: Schedule) -> Vec<Experiment> {
+        let expiries = match (schedule.condition, schedule.stop) {
+            // A stop that is pruned under `order` mostly is under `expiry` too.
+            (Condition::Expiry, Some(_)) if self.may_be_pruned(schedule) => Vec::new(),
+            (Condition::Expiry, Some(stop)) => {
+                let likely = || self.known_lease(schedule, stop).into_iter().collect();
+                self.proven_leases(schedule, stop).unwrap_or_else(likely).into_iter().map(Some).collect()
             }
-            _ => None,
+            _ => vec![self.stop_of_crash(schedule).and_then(|stop| self.known_lease(schedule, stop))],
         };
-        Some(Experiment::new(schedule, expiry))
+        expiries.into_iter().map(|expiry| Experiment::new(schedule, expiry)).collect()
+    }
+
+    fn may_be_pruned(&self, expiry: Schedule) -> bool {
+        let last_sent =
+            expiry.stop.and_then(|stop| self.profile.trace(expiry).exchanges.get(stop.checked_sub(1)?));
+        let plain = Schedule { condition: Condition::Order, ..expiry };
+        !expiry.overlaps
+            && last_sent.is_some_and(|sent| sent.is_plain_read(&self.server_info.indirections))
+            && self.equivalent(plain).is_some_and(|footprint| footprint.wait != Some(Wait::Lock))
     }
 }

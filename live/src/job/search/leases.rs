@@ -74,6 +74,39 @@ impl Search<'_> {
         Ok(Some(vec![experiment]))
     }
 
+    /// Returns the footprints of the previous stop if this `expiry` schedule must end as that one did.
+    ///
+    /// That is so if A only reads a table in between, and neither the skipped time nor the rival changes that table.
+    pub(super) fn equivalent_takeovers(&self, schedule: Schedule) -> Option<Vec<Footprint>> {
+        let stop = schedule.stop.filter(|_| schedule.condition == Condition::Expiry && !schedule.overlaps)?;
+        let earlier = Schedule { stop: Some(stop.checked_sub(1)?), ..schedule };
+        let (_, footprints) = self.takeovers.iter().find(|(known, _)| *known == earlier)?;
+        let trace = self.profile.trace(schedule);
+        let (read, clock_advances) = (&trace.exchanges[stop - 1], advances_of(&trace.expiries(stop)));
+        let mut aged_places = clock_advances.iter().flat_map(|clock_advance| &clock_advance.places);
+        // The same leases are found only if the rival also behaves the same when no time passes.
+        let plain = Schedule { condition: Condition::Order, ..schedule };
+        let is_equivalent = read.server.is_database()
+            && read.is_plain_read(&self.server_info.indirections)
+            && !aged_places.any(|place| read.mentions(place))
+            && clock_advances == advances_of(&trace.expiries(stop - 1))
+            && self.equivalent(plain).is_some()
+            && footprints.iter().all(|footprint| self.commutes(plain, footprint));
+        is_equivalent.then(|| footprints.clone())
+    }
+
+    /// Returns the advances at a stop that have let a rival in at another stop with the same holds, or `None` if none
+    /// has been tried.
+    pub(super) fn proven_leases(&self, schedule: Schedule, stop: usize) -> Option<Vec<Expiry>> {
+        let mut expiries = self.profile.trace(schedule).expiries(stop);
+        let progress = self
+            .footprint(Schedule { condition: Condition::Order, overlaps: false, ..schedule })?
+            .progress(&self.profile.normaliser);
+        let proven = self.leases.get(&advances_of(&expiries))?.get(&progress)?;
+        expiries.retain(|expiry| proven.contains(&expiry.clock_advance));
+        Some(expiries)
+    }
+
     /// Returns the stop at which A holds what it leaves behind, or `None` if it does not crash in this schedule.
     pub(super) fn stop_of_crash(&self, schedule: Schedule) -> Option<usize> {
         let last = self.profile.trace(schedule).exchanges.len().saturating_sub(1);
@@ -145,7 +178,7 @@ impl Search<'_> {
         let progress = baseline.progress(&self.profile.normaliser);
         let progress_alone =
             Footprint::alone(self.profile.rival_trace(schedule)).progress(&self.profile.normaliser);
-        if progress.is_superset(&progress_alone) && !self.job.has_rival() {
+        if progress.is_superset(&progress_alone) && (!self.job.has_rival() || self.job.is_own_rival()) {
             // Nothing has held B back. Another program, such as a sweeper, may still do more once time has
             // passed.
             return Ok(Some(Vec::new()));

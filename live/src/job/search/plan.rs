@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fencepost_scenarios::internal::job::{Condition, Schedule};
+use fencepost_scenarios::internal::job::{Condition, Job, Schedule};
 
 use super::later_runs::has_later_path;
 use crate::job::comparison::profile::Profile;
@@ -78,12 +78,20 @@ fn after_reads(trace: &Trace, profile: &Profile) -> BTreeSet<usize> {
 /// lock.
 pub(crate) fn schedules_of(
     profile: &Profile,
-    has_rival: bool,
+    job: &Job,
     condition: Condition,
     contended: &[Schedule],
 ) -> Vec<Schedule> {
     let (mut schedules, mut likeliest) = (Vec::new(), Vec::new());
-    for Stage { base, trace } in stages(profile, has_rival) {
+    for Stage { base, trace } in stages(profile, job.has_rival()) {
+        // If the two instances run the same code, their values can decide which of them loses a race. They do not decide
+        // whether a fault does damage, or which path a later run takes.
+        let is_mirror_image =
+            base.is_swapped && job.is_own_rival() && trace.has_requests_of(profile.rival_trace(base));
+        if is_mirror_image && (condition != Condition::Order || base.is_later_run) {
+            continue;
+        }
+
         let (sample, commits) = (sample(trace), trace.commits());
         let at = |stop: usize| Schedule { condition, stop: Some(stop), ..base };
         let is_write = |stop: usize| profile.has_written(&trace.exchanges[stop]);

@@ -64,8 +64,13 @@ impl<'p> SharedData<'p> {
     }
 }
 
-/// Returns the schedules to try after the single stops, given the behaviour of B at each of those.
-pub(super) fn schedules_with_switches(profile: &Profile, footprints: &[KnownFootprint]) -> Vec<Schedule> {
+/// Returns the schedules to try after the single stops, given the behaviour of B at each of those. A search that
+/// `is_repeated` on other data gets a quarter as many, because the first has already tried the same code.
+pub(super) fn schedules_with_switches(
+    profile: &Profile,
+    footprints: &[KnownFootprint],
+    is_repeated: bool,
+) -> Vec<Schedule> {
     let shared = SharedData::of(profile);
     // Each schedule comes with whether B is paused just after a change, which may be a temporary one.
     let mut two_stops = Vec::new();
@@ -87,13 +92,15 @@ pub(super) fn schedules_with_switches(profile: &Profile, footprints: &[KnownFoot
         }
     }
 
+    let [two_stops_max, deeper_max] =
+        [TWO_STOPS_MAX, DEEPER_MAX].map(|most| if is_repeated { most / 4 } else { most });
     let mut random = RngStream::new(0, RngDomain::Schedule, 0);
     random.shuffle(&mut two_stops);
     let mut deeper = Vec::new();
     // With one request left, A has no turn to divide.
     let has_turns_left =
         |schedule: &&Schedule| schedule.stop < profile.trace(**schedule).exchanges.len().checked_sub(1);
-    for schedule in two_stops.iter().map(|(schedule, _)| schedule).filter(has_turns_left).take(DEEPER_MAX) {
+    for schedule in two_stops.iter().map(|(schedule, _)| schedule).filter(has_turns_left).take(deeper_max) {
         let Switches::Turns([first, ..]) = schedule.switches else { continue };
         let [second, third] = [(); 2].map(|()| 1 + random.below(TURN_MAX) as u8);
         for switches in [Switches::Turns([first, second, third]), Switches::Lockstep] {
@@ -105,5 +112,5 @@ pub(super) fn schedules_with_switches(profile: &Profile, footprints: &[KnownFoot
     }
 
     two_stops.sort_by_key(|(_, follows_change)| !follows_change);
-    two_stops.into_iter().map(|(schedule, _)| schedule).take(TWO_STOPS_MAX).chain(deeper).collect()
+    two_stops.into_iter().map(|(schedule, _)| schedule).take(two_stops_max).chain(deeper).collect()
 }

@@ -141,7 +141,7 @@ impl FixSearch<'_, '_> {
             .flat_map(|search_result| &search_result.profile.traces)
             .any(|trace| trace.locks().next().is_some());
         let skipped_wait = (!has_lock && self.condition != Condition::Wait).then_some(Condition::Wait);
-        let scope = Scope::Fix([skipped_session, skipped_wait]);
+        let scope = Scope::Fix { skipped: [skipped_session, skipped_wait], failed: self.condition };
         let mut audit = JobAudit::untested(job, None);
 
         let search_results = audit_variants(self.testbed, self.variants, &mut audit, |testbed, audit| {

@@ -9,7 +9,8 @@ use fencepost_scenarios::internal::job::{Contact, JobAudit};
 pub struct Operator<'a> {
     /// Ends the audit early once it is set.
     pub stop: &'a AtomicBool,
-    /// Receives the name of each stage as it begins, such as "racing after 2 runs". It quotes nothing from the job.
+    /// Receives the name of each stage as it begins, such as "racing after 2 runs". It quotes nothing from
+    /// the job.
     pub stage: &'a dyn Fn(&str),
     /// Receives the numbers of finished and planned experiments of the current stage.
     pub progress: &'a dyn Fn(u64, u64),

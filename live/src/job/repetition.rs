@@ -1,9 +1,9 @@
 //! Audits a job again on the data that earlier runs leave, where those lead to another race.
 //!
-//! Once the prepared data has passed, [`audit_later_runs`] repeats the job serially, in turn with its rival if it has
-//! one. Two things in that series start a further search: a second run that does more than the first
-//! (`second_runs`), and a run at which the behaviour changes, as at a quota (`boundary`). The runs before it then
-//! join the prepared data.
+//! Once the prepared data has passed, [`audit_later_runs`] repeats the job serially, in turn with its rival
+//! if it has one. Two things in that series start a further search: a second run that does more than the
+//! first (`second_runs`), and a run at which the behaviour changes, as at a quota (`boundary`). The runs
+//! before it then join the prepared data.
 
 mod boundary;
 mod second_runs;
@@ -35,7 +35,8 @@ struct Stage<'a> {
     variant: &'a Variant,
     /// A schedule whose `has_run` or `earlier_runs` names those runs.
     start: Schedule,
-    /// Whether a program may be unable to run there for a harmless reason, as when it has used up a quota of its own.
+    /// Whether a program may be unable to run there for a harmless reason, as when it has used up a quota of
+    /// its own.
     may_be_refused: bool,
 }
 
@@ -53,8 +54,8 @@ fn earlier_programs(schedule: Schedule, testbed: &Testbed<'_>) -> Vec<Program> {
 /// The series that have been run ahead of time, by whether the instances had equal values.
 pub(crate) type EarlySeries = BTreeMap<bool, Vec<SerialRun>>;
 
-/// Returns the distance between two runs of a series that should be alike. `job` is the user's: the rival that
-/// `variants` makes from placeholders is the job with other values.
+/// Returns the distance between two runs of a series that should be alike. `job` is the user's: the rival
+/// that `variants` makes from placeholders is the job with other values.
 pub(crate) fn period_of(job: &Job) -> usize {
     1 + usize::from(job.has_rival())
 }
@@ -65,7 +66,8 @@ pub(crate) fn run_series(
     profile: &Profile,
     period: usize,
 ) -> Result<Vec<SerialRun>, Abort> {
-    // A process that starts early has a stale reading of its clock, and a worker would find the work of the next.
+    // A process that starts early has a stale reading of its clock, and a worker would find the work of the
+    // next.
     let bears_early_start = |trace: &Trace| {
         !trace.is_worker && trace.holds.iter().all(|hold| !hold.is_timed() || hold.is_deleted)
     };
@@ -83,7 +85,8 @@ pub(crate) fn run_series(
     }
 }
 
-/// Repeats each variant serially. Returns the stages that this calls for, and adds notes on what it cannot reach.
+/// Repeats each variant serially. Returns the stages that this calls for, and adds notes on what it cannot
+/// reach.
 fn plan<'a>(
     testbed: &mut Testbed<'a>,
     variants: &'a [Variant],
@@ -148,10 +151,11 @@ fn plan<'a>(
     Ok(stages)
 }
 
-/// Adds the races of later runs to an audit that has not failed. `search_results` are those of the `variants`.
+/// Adds the races of later runs to an audit that has not failed. `search_results` are those of the
+/// `variants`.
 ///
-/// Returns the variant and the search results if one of those races fails. A stage that cannot be tested only adds a
-/// note.
+/// Returns the variant and the search results if one of those races fails. A stage that cannot be tested only
+/// adds a note.
 pub(crate) fn audit_later_runs<'a>(
     testbed: &mut Testbed<'a>,
     variants: &'a [Variant],
@@ -167,7 +171,8 @@ pub(crate) fn audit_later_runs<'a>(
         let mut stage_audit = JobAudit::untested(&audit.job, None);
         let result = audit_after_runs(start, Scope::Decisive, testbed, variant, &mut stage_audit);
 
-        // The programs cannot be repeated, as when one is refused as a duplicate. Another stage may still work.
+        // The programs cannot be repeated, as when one is refused as a duplicate. Another stage may still
+        // work.
         if let Some(Obstacle { problem, .. }) = &stage_audit.obstacle {
             let runs = runs_in_words(earlier_programs(start, testbed).len());
             untested = untested

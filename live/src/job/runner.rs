@@ -113,8 +113,8 @@ pub(crate) trait Runner {
     /// Runs A and B concurrently. Returns `None` if A did not reach the stop of the schedule.
     fn trial(&mut self, profile: &Profile, experiment: &Experiment) -> Result<Option<Trial>, Abort>;
 
-    /// Announces the experiments that are likely to follow, in place of those announced before. A runner may start
-    /// them early.
+    /// Announces the experiments that are likely to follow, in place of those announced before. A runner may
+    /// start them early.
     fn expect(&mut self, _profile: &Profile, _experiments: Vec<Experiment>) {}
 
     /// Returns the facts that the servers have gathered about the job so far.

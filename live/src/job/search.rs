@@ -27,8 +27,8 @@
 //! ```
 //!
 //! Three more modules add runs: `switches` pauses both instances, `later_runs` races them on the data of an
-//! earlier run, and `drain` runs a program once more after a race. `forecast` tells the runner which trials are
-//! likely to follow, so that it can run those side by side.
+//! earlier run, and `drain` runs a program once more after a race. `forecast` tells the runner which trials
+//! are likely to follow, so that it can run those side by side.
 
 mod calibration;
 mod decision;
@@ -52,7 +52,6 @@ use self::drain::Follower;
 use self::later_runs::one_sided_place;
 use self::leases::Leases;
 use self::plan::{Stage, sample, schedules_of, stages};
-use self::pruning::AdjacentStops;
 use self::switches::schedules_with_switches;
 use super::comparison::crash::crash_of;
 use super::comparison::footprint::Footprint;
@@ -82,7 +81,8 @@ pub(crate) struct Search<'s> {
     footprints: Vec<KnownFootprint>,
     /// The place of a record that the prepared data lacks, and for which the instances therefore cannot race.
     unraced: Option<Place>,
-    /// The `expiry` schedules that have passed or were pruned, with the behaviour of B in each of their experiments.
+    /// The `expiry` schedules that have passed or were pruned, with the behaviour of B in each of their
+    /// experiments.
     takeovers: Vec<(Schedule, Vec<Footprint>)>,
     leases: Leases,
     followers: Vec<Follower>,
@@ -117,10 +117,12 @@ pub(crate) enum Scope {
     Pruned,
     /// No schedule. This gets the serial runs with which a fix is compared.
     SerialOnly,
-    /// As `Pruned`, but only for `order` and the conditions that can change the exit code, and with fewer switches.
+    /// As `Pruned`, but only for `order` and the conditions that can change the exit code, and with fewer
+    /// switches.
     Decisive,
-    /// As `Pruned`, but only for those conditions, except the ones listed. A failure is repeated only if that needs a real wait.
-    Fix([Option<Condition>; 2]),
+    /// The test of a fix for the condition that has `failed`: as `Pruned`, but only for those conditions,
+    /// except the `skipped` ones. A failure is repeated only if that needs a real wait.
+    Fix { skipped: [Option<Condition>; 2], failed: Condition },
 }
 
 /// The knowledge that a search has gained about a job, from which fixes are chosen and tested.
@@ -245,7 +247,7 @@ impl Search<'_> {
             Scope::Exhaustive | Scope::Pruned => false,
             Scope::SerialOnly => true,
             Scope::Decisive => is_moot,
-            Scope::Fix(skipped) => is_moot || skipped.contains(&Some(condition)),
+            Scope::Fix { skipped, .. } => is_moot || skipped.contains(&Some(condition)),
         };
         match only {
             _ if is_needless => Vec::new(),
@@ -266,7 +268,7 @@ impl Search<'_> {
         }
         let mut conditions: Vec<_> = Condition::ALL.into_iter().enumerate().collect();
         // Each trial of `wait` takes seconds, which a fix that fails in any case is not worth.
-        if matches!(self.scope, Scope::Fix(_)) {
+        if matches!(self.scope, Scope::Fix { failed, .. } if failed != Condition::Wait) {
             conditions.sort_by_key(|(_, condition)| *condition == Condition::Wait);
         }
         for (turn, &(index, condition)) in conditions.iter().enumerate() {
@@ -346,8 +348,8 @@ impl Search<'_> {
         reason.or(unraced).or_else(|| unaccounted(self.job, &self.profile, &self.server_info))
     }
 
-    /// Runs the pending schedules of one condition, until more of them could not change its result. `is_replay` says
-    /// that the user has asked for just one.
+    /// Runs the pending schedules of one condition, until more of them could not change its result.
+    /// `is_replay` says that the user has asked for just one.
     fn run_condition(
         &mut self,
         condition: Condition,
@@ -381,7 +383,8 @@ impl Search<'_> {
         }
         Ok(match tally {
             Some(tally) => tally.result(condition),
-            // The first search has shown whether the condition can be tested. Here, no work may be left to take over.
+            // The first search has shown whether the condition can be tested. Here, no work may be left to
+            // take over.
             None if self.scope == Scope::Decisive => {
                 ConditionResult::not_tested(condition, "It does not arise after earlier runs.")
             }
@@ -411,8 +414,8 @@ impl Search<'_> {
             self.takeovers.push((schedule, footprints));
         }
 
-        // An unreached stop makes the result inconclusive only if it is a write. A run may well lack a request that
-        // changes no data, such as a renewal.
+        // An unreached stop makes the result inconclusive only if it is a write. A run may well lack a
+        // request that changes no data, such as a renewal.
         let is_essential = schedule
             .stop
             .is_none_or(|stop| self.profile.has_written(&self.profile.trace(schedule).exchanges[stop]));
@@ -512,24 +515,4 @@ impl Search<'_> {
                 .map(|known| known.footprint.clone()),
         }
     }
-
-    /// Returns the footprint of the previous stop if this `order` schedule must end as that one did.
-    fn equivalent(&self, schedule: Schedule) -> Option<Footprint> {
-        let footprint = self.footprint(preceding(schedule)?)?;
-        self.commutes(schedule, &footprint).then_some(footprint)
-    }
-
-    /// Returns `true` if the request before the stop of a schedule commutes with all that the rival does.
-    fn commutes(&self, schedule: Schedule, rival: &Footprint) -> bool {
-        let Some(index) = preceding(schedule).and_then(|earlier| earlier.stop) else { return false };
-        let (profile, indirections) = (&self.profile, &self.server_info.indirections);
-        AdjacentStops { profile, indirections, trace: profile.trace(schedule), index, rival }.commute()
-    }
-}
-
-/// Returns the schedule that stops one request earlier, if this is one of `order` with a single stop.
-fn preceding(schedule: Schedule) -> Option<Schedule> {
-    let is_single_stop = schedule.condition == Condition::Order && schedule.switches == Switches::None;
-    let stop = schedule.stop.filter(|_| is_single_stop)?.checked_sub(1)?;
-    Some(Schedule { stop: Some(stop), ..schedule })
 }

@@ -368,7 +368,8 @@ impl Servers {
         }
     }
 
-    /// Returns `true` if a run may have changed a table that was not being read. All tables are read from then on.
+    /// Returns `true` if a run may have changed a table that was not being read. All tables are read from
+    /// then on.
     pub(crate) fn has_missed_changes(&mut self) -> bool {
         self.watch_written_tables();
         self.tables.as_mut().is_some_and(Tables::has_missed_changes)

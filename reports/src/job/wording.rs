@@ -194,8 +194,8 @@ fn after_runs(finding: &Finding) -> String {
     }
 }
 
-/// Explains a call or a message that is repeated after its sender has lost the lock, or returns nothing for any
-/// other damage.
+/// Explains a call or a message that is repeated after its sender has lost the lock, or returns nothing for
+/// any other damage.
 fn at_least_once(finding: &Finding) -> String {
     let is_repeat = |difference: &Difference| !difference.is_stored() && difference.harm == Harm::Doubled;
     let condition = finding.schedule.condition;

@@ -72,7 +72,8 @@ pub(crate) fn crash_of<'r>(
         Ending::Exited(Some(_)) => is_at_lock || exchanges.iter().any(is_rejected),
         _ => false,
     };
-    // A framework may catch the error of its own cache and go on, and the job then refuses for its usual reason.
+    // A framework may catch the error of its own cache and go on, and the job then refuses for its usual
+    // reason.
     let is_handled = |error: &Exchange| {
         let mut later = exchanges.iter().filter(|sent| sent.granted > error.granted);
         later.any(|sent| {

@@ -1,6 +1,7 @@
 //! Compares the links between records, which the masks hide.
 //!
-//! New IDs, UUIDs and hashes differ from run to run, so each is masked. That also hides which of them are equal:
+//! New IDs, UUIDs and hashes differ from run to run, so each is masked. That also hides which of them are
+//! equal:
 //!
 //! ```text
 //!              orders                 order_lines              after masking
@@ -8,9 +9,9 @@
 //! trial        (1, ana), (2, ben)     (2, lamp), (2, rug)      the same
 //! ```
 //!
-//! So a masked value is also described by the other records that have it. The lamp's order is "that of ana" in the
-//! serial run, and "that of ben" in the trial. Two runs that differ only by a renaming of such values get the same
-//! descriptions.
+//! So a masked value is also described by the other records that have it. The lamp's order is "that of ana"
+//! in the serial run, and "that of ben" in the trial. Two runs that differ only by a renaming of such values
+//! get the same descriptions.
 //!
 //! Small numbers are often equal by chance, so two columns count as linked only if serial runs with different
 //! values have shown that.
@@ -24,7 +25,8 @@ use super::difference::{describe, difference_in};
 use crate::job::record::mask::{SERIAL_ID, without_times};
 use crate::job::record::state::{Place, Row};
 
-/// The length from which two random values are not equal by chance. It is that of the shortest one-time codes.
+/// The length from which two random values are not equal by chance. It is that of the shortest one-time
+/// codes.
 const DISTINCTIVE_LENGTH: usize = 4;
 /// The most new records whose links are compared. The work is quadratic if they all share one value.
 pub(crate) const RECORDS_MAX: usize = 2_000;
@@ -123,7 +125,8 @@ impl Site<'_> {
     }
 }
 
-/// Returns the numbers in each slot of which every cell hides exactly one, and whether a sequence fills that slot.
+/// Returns the numbers in each slot of which every cell hides exactly one, and whether a sequence fills that
+/// slot.
 fn numbers_in<'s>(sites: &'s [Site<'_>]) -> BTreeMap<&'s Slot, (BTreeSet<i64>, bool)> {
     let mut numbers = BTreeMap::<_, (BTreeSet<i64>, bool)>::new();
     for site in sites {
@@ -137,7 +140,8 @@ fn numbers_in<'s>(sites: &'s [Site<'_>]) -> BTreeMap<&'s Slot, (BTreeSet<i64>, b
 
 /// Returns the pairs of a serial column and a slot that refers to it, in both orders.
 ///
-/// Such a slot has new IDs of that column, and otherwise only lower numbers, which may be IDs of prepared rows.
+/// Such a slot has new IDs of that column, and otherwise only lower numbers, which may be IDs of prepared
+/// rows.
 fn references(sites: &[Site<'_>]) -> BTreeSet<[Slot; 2]> {
     let numbers = numbers_in(sites);
     let mut pairs = BTreeSet::new();
@@ -153,8 +157,8 @@ fn references(sites: &[Site<'_>]) -> BTreeSet<[Slot; 2]> {
 }
 
 impl Links {
-    /// Learns the links from pairs of identical serial runs. In one run of each pair, every sequence must have skipped
-    /// another number of values, or no column will be seen to refer to one.
+    /// Learns the links from pairs of identical serial runs. In one run of each pair, every sequence must
+    /// have skipped another number of values, or no column will be seen to refer to one.
     pub(crate) fn learn(pairs: &[[Vec<MaskedRow>; 2]]) -> Links {
         let mut links = Links::default();
         let pairs: Vec<_> =
@@ -181,8 +185,8 @@ impl Links {
         links
     }
 
-    /// Returns the indices of each two cells of different records that have a value in common, and whether that is a
-    /// random value rather than an ID.
+    /// Returns the indices of each two cells of different records that have a value in common, and whether
+    /// that is a random value rather than an ID.
     fn sharing(&self, sites: &[Site<'_>]) -> BTreeSet<(usize, usize, bool)> {
         let mut holders = BTreeMap::<(&String, bool), Vec<usize>>::new();
         for (index, site) in sites.iter().enumerate() {
@@ -233,8 +237,8 @@ impl Links {
 
     /// Returns the links in which two runs differ. Their masked data must be equal.
     ///
-    /// A value that only one column has, such as the name of a worker, rightly depends on the interleaving. It is
-    /// therefore compared only `within_slots`.
+    /// A value that only one column has, such as the name of a worker, rightly depends on the interleaving.
+    /// It is therefore compared only `within_slots`.
     pub(crate) fn compare(
         &self,
         actual: &[MaskedRow],
@@ -313,8 +317,8 @@ mod tests {
     use crate::job::record::exchange::Server;
     use crate::job::record::state::Cell;
 
-    /// Returns records from a text such as `orders #1 ana; lines ?1 lamp`. `#` marks a serial ID, and `?` any other
-    /// masked value.
+    /// Returns records from a text such as `orders #1 ana; lines ?1 lamp`. `#` marks a serial ID, and `?` any
+    /// other masked value.
     fn records(text: &str) -> Vec<MaskedRow> {
         let record = |line: &str| {
             let (table, values) = line.split_once(' ').unwrap();

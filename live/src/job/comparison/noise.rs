@@ -11,8 +11,8 @@
 //! ```
 //!
 //! Masking the whole value would hide the wrong `n`. So a row with a masked word still counts, and so do its
-//! other words. An encoded value, such as Base64 or a serialised object, is masked whole. Its lengths and padding
-//! follow the random part, and may agree in the serial runs by chance.
+//! other words. An encoded value, such as Base64 or a serialised object, is masked whole. Its lengths and
+//! padding follow the random part, and may agree in the serial runs by chance.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -63,8 +63,8 @@ pub(crate) struct Normaliser {
     pub(crate) noise: Noise,
     /// The columns whose masked values refer to each other.
     links: Links,
-    /// The records of locks, heartbeats and fixed windows, and the channels that wake the job's instances. They are left
-    /// out, because they rightly depend on the interleaving.
+    /// The records of locks, heartbeats and fixed windows, and the channels that wake the job's instances.
+    /// They are left out, because they rightly depend on the interleaving.
     coordination: BTreeSet<Identity>,
     /// The names of the columns that hold a lock in a row of data, such as `tasks.locked_by`. They are left
     /// out too.
@@ -145,8 +145,9 @@ impl Normaliser {
         normaliser
             .coordination
             .extend(surviving.iter().filter(|record| is_subscribed(&record.place)).cloned());
-        // The count of a fixed window starts again whenever the clock says so, and so cannot be compared between
-        // runs. If the job changes nothing else, a comparison that may need repeating is still better than none.
+        // The count of a fixed window starts again whenever the clock says so, and so cannot be compared
+        // between runs. If the job changes nothing else, a comparison that may need repeating is still better
+        // than none.
         let changes = || {
             serial_runs.values().flat_map(|serial| serial.state.rows.added().map(|row| (row, &serial.state)))
         };
@@ -243,7 +244,8 @@ impl Normaliser {
         pairs.iter().flat_map(|[first, second]| self.links.compare(second, first, true).differences).collect()
     }
 
-    /// Learns the links between masked values from the warm-up and a second set of serial runs, once those agree.
+    /// Learns the links between masked values from the warm-up and a second set of serial runs, once those
+    /// agree.
     pub(crate) fn learn_links(&mut self, runs: [&SerialRuns; 2]) {
         self.links = Links::learn(&self.pairs(runs, Self::records));
         self.forget_unstable_links(runs);

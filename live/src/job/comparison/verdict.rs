@@ -72,8 +72,8 @@ pub(crate) enum Ambiguity {
     PossiblyBenign(Rule),
     /// One of the user's checks fails, and does so after a serial run with as many instances too.
     UnfitCheck,
-    /// Repeated work has left a second random value where a serial run shares one. For example, each instance creates
-    /// a code, and the endpoint gets one while the job stores the other.
+    /// Repeated work has left a second random value where a serial run shares one. For example, each instance
+    /// creates a code, and the endpoint gets one while the job stores the other.
     SecondRandomValue,
     /// One program has run between two writes of the other, which may be independent items.
     PendingWork,
@@ -443,8 +443,8 @@ impl<'c> Classifier<'c> {
         Verdict::Serializable(equal.benign_rule.map(Caveat::Benign).or(repeat))
     }
 
-    /// Returns the verdict on the links of a trial whose masked data equals that of an order, or `None` if they are
-    /// right or the user accepts their cause.
+    /// Returns the verdict on the links of a trial whose masked data equals that of an order, or `None` if
+    /// they are right or the user accepts their cause.
     fn classify_links(&self, equal: &Comparison) -> Option<Verdict> {
         let WrongLinks { differences, is_regrouped } = &equal.links;
         let differences = Some(differences.clone()).filter(|differences| !differences.is_empty())?;

@@ -17,8 +17,8 @@ use crate::wire::http::{Parsed, Parser};
 const RESPONSE_MAX: usize = 4 << 20;
 /// The characters of a response that a report quotes.
 const EXCERPT_WIDTH: usize = 300;
-/// The bytes of the longest body that is quoted. Its secrets can be found only by searching all of it, which for a
-/// framework's debug page would take longer than the run.
+/// The bytes of the longest body that is quoted. Its secrets can be found only by searching all of it, which
+/// for a framework's debug page would take longer than the run.
 const QUOTED_BODY_MAX: usize = 32 << 10;
 /// The silence after which a response that has begun counts as complete, even if the connection stays open.
 const BODY_TIMEOUT: Duration = Duration::from_secs(1);

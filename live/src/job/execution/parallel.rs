@@ -1,13 +1,13 @@
 //! Runs trials side by side, each on a *lane*: a thread with its own servers and services.
 //!
-//! The search is sequential, and asks for one trial at a time. It also announces those that are likely to follow.
-//! The lanes start on these, so that the result is often ready when the search asks for it. Serial runs, and any trial
-//! that was not announced, such as the repetition of a failure, run on the first testbed.
+//! The search is sequential, and asks for one trial at a time. It also announces those that are likely to
+//! follow. The lanes start on these, so that the result is often ready when the search asks for it. Serial
+//! runs, and any trial that was not announced, such as the repetition of a failure, run on the first testbed.
 //!
 //! A trial of `wait` is mostly sleep. It is left to a lane, while the first testbed does other work.
 //!
-//! A lane only saves time. If it fails in any way, its work falls to the first testbed, which reports any error that
-//! occurs there too.
+//! A lane only saves time. If it fails in any way, its work falls to the first testbed, which reports any
+//! error that occurs there too.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -30,7 +30,8 @@ use crate::job::servers::relay::Relays;
 use crate::job::servers::tables::{Tables, Watch};
 use crate::process::lock;
 
-/// The most experiments that run at once by default. Each lane starts a database, and two copies of a service.
+/// The most experiments that run at once by default. Each lane starts a database, and two copies of a
+/// service.
 const DEFAULT_MAX: usize = 4;
 /// The interval at which the search checks for an interruption while it waits for a lane.
 const POLL: Duration = Duration::from_millis(50);
@@ -49,8 +50,8 @@ struct Briefing {
 struct Queue {
     briefing: Option<Briefing>,
     waiting: VecDeque<Experiment>,
-    /// The experiments that have ever been started. None is started early a second time, so a repetition is always a
-    /// new run.
+    /// The experiments that have ever been started. None is started early a second time, so a repetition is
+    /// always a new run.
     started: BTreeSet<String>,
     running: BTreeSet<String>,
     finished: BTreeMap<String, Trial>,
@@ -126,7 +127,8 @@ struct LaneReport {
 }
 
 impl<'a> Testbed<'a> {
-    /// Calls `search` with a runner that uses up to `--parallel` sets of servers, or with `is_single` only this one.
+    /// Calls `search` with a runner that uses up to `--parallel` sets of servers, or with `is_single` only
+    /// this one.
     ///
     /// If a run turns out to have changed a table that was not being read, `search` is called again.
     pub(crate) fn with_runner<T>(

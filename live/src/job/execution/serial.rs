@@ -21,8 +21,8 @@ use crate::job::runner::{Abort, Purpose};
 /// this only a request with a new fingerprint is observed.
 const OBSERVED_MAX: usize = 100;
 
-/// The number of requests, or of changed rows, after which repeated runs end. One more run as large as all before it
-/// must still be within the limits on both.
+/// The number of requests, or of changed rows, after which repeated runs end. One more run as large as all
+/// before it must still be within the limits on both.
 const REPEATED_SIZE_MAX: usize = 4_000;
 /// The time for which the data is watched after the responses of a service.
 const LATE_WORK_MAX: Duration = Duration::from_secs(3);
@@ -45,8 +45,8 @@ pub(crate) fn run_serially(
     run_once(testbed, order, purpose)
 }
 
-/// Runs programs one after the other until `is_enough` says so of the results so far, or until the data or the number
-/// of requests nears the limits of a run. The user's checks are not run.
+/// Runs programs one after the other until `is_enough` says so of the results so far, or until the data or
+/// the number of requests nears the limits of a run. The user's checks are not run.
 pub(crate) fn run_repeatedly(
     testbed: &mut Testbed<'_>,
     programs: &[Program],

@@ -236,8 +236,8 @@ impl<'a> Testbed<'a> {
         Ok(Host::spawn(name, command, self.guard)?)
     }
 
-    /// Returns `true` if the user has interrupted the audit, the guard has halted it at a connection, or the budget
-    /// has ended.
+    /// Returns `true` if the user has interrupted the audit, the guard has halted it at a connection, or the
+    /// budget has ended.
     pub(crate) fn is_stopped(&self) -> bool {
         self.operator.stop.load(Ordering::Relaxed) || self.guard.is_halted() || self.is_out_of_budget()
     }
@@ -280,8 +280,8 @@ impl<'a> Testbed<'a> {
         Ok(self.servers.save()?)
     }
 
-    /// Returns to the prepared data, with every service running. For a warm-up, sequences skip some IDs, and all
-    /// tables are read.
+    /// Returns to the prepared data, with every service running. For a warm-up, sequences skip some IDs, and
+    /// all tables are read.
     pub(crate) fn reset(&mut self, is_warm_up: bool) -> Result<(), Error> {
         // The audit starts again once the user has answered, so further runs would be wasted.
         if !self.guard.questions().is_empty() {

@@ -11,8 +11,8 @@
 //! lost-response  The request takes effect, but A gets no response. A ends, its lease expires, and B runs.
 //! ```
 //!
-//! A schedule without a stop is *lockstep*: A and B take turns, request by request. One with *switches* takes turns
-//! from its stop on.
+//! A schedule without a stop is *lockstep*: A and B take turns, request by request. One with *switches* takes
+//! turns from its stop on.
 
 use std::time::{Duration, Instant};
 

@@ -1,6 +1,7 @@
 //! Finds the files of the programs that a job's commands name.
 //!
-//! The result serves only to explain a failure, so the shell's syntax is not parsed: any word may be a program.
+//! The result serves only to explain a failure, so the shell's syntax is not parsed: any word may be a
+//! program.
 
 use std::fs::File;
 use std::io::Read;

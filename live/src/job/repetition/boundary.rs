@@ -1,4 +1,5 @@
-//! Finds the serial run at which a job's behaviour changes, as when it reaches a quota or sells the last unit.
+//! Finds the serial run at which a job's behaviour changes, as when it reaches a quota or sells the last
+//! unit.
 //!
 //! "Count, then insert" with a limit of three is correct on an empty table, whatever the interleaving:
 //!
@@ -29,7 +30,8 @@ enum Sign {
     Ending,
     /// It sends other kinds of request, or gets other kinds of response.
     Requests,
-    /// It writes another value where the two before it wrote the same, as with `waitlisted` after `confirmed`.
+    /// It writes another value where the two before it wrote the same, as with `waitlisted` after
+    /// `confirmed`.
     Value,
 }
 
@@ -38,7 +40,8 @@ pub(super) struct Series<'s> {
     runs: &'s [SerialRun],
     /// The normalised change that each run has made.
     changes: Vec<Rows>,
-    /// The distance between two runs that should be alike: 2 if different programs take turns, and otherwise 1.
+    /// The distance between two runs that should be alike: 2 if different programs take turns, and otherwise
+    /// 1.
     period: usize,
 }
 
@@ -89,8 +92,8 @@ impl<'s> Series<'s> {
         }
     }
 
-    /// Returns the numbers of runs after which the next two straddle a boundary, in ascending order. The first two runs
-    /// are left out, because the audit has already raced those.
+    /// Returns the numbers of runs after which the next two straddle a boundary, in ascending order. The
+    /// first two runs are left out, because the audit has already raced those.
     pub(super) fn boundaries(&self) -> Vec<usize> {
         let mut found: Vec<_> = (2..self.runs.len())
             .filter(|index| !self.is_idle(index - 1))
@@ -103,8 +106,8 @@ impl<'s> Series<'s> {
         earlier_runs
     }
 
-    /// Returns the values that the job reads and that its runs were still moving in one direction when the series was
-    /// cut off, such as "accounts.balance" or "the number of rows in projects".
+    /// Returns the values that the job reads and that its runs were still moving in one direction when the
+    /// series was cut off, such as "accounts.balance" or "the number of rows in projects".
     pub(super) fn moving_values(&self) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
         let Some(start) = self.runs.len().checked_sub(2).filter(|_| !self.has_ended()) else { return names };

@@ -1,7 +1,7 @@
 //! Decides whether the second runs of two different instances do more than their first.
 //!
-//! For example, two customers may share no data on their first, free call, and race for one balance on the next. An
-//! audit that starts from the prepared data sees only the free calls, and passes.
+//! For example, two customers may share no data on their first, free call, and race for one balance on the
+//! next. An audit that starts from the prepared data sees only the free calls, and passes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,16 +46,17 @@ impl<'s> Work<'s> {
     }
 }
 
-/// Returns the first runs after which the instances must race again, each as whether the job and whether its rival has
-/// run. In `runs`, the two take turns. They are `interchangeable` if they differ only in their placeholders.
-/// `has_later_stage` says that the search has already raced them after one run.
+/// Returns the first runs after which the instances must race again, each as whether the job and whether its
+/// rival has run. In `runs`, the two take turns. They are `interchangeable` if they differ only in their
+/// placeholders. `has_later_stage` says that the search has already raced them after one run.
 pub(super) fn first_runs_to_try(
     runs: &[SerialRun],
     interchangeable: bool,
     has_later_stage: bool,
 ) -> Vec<[bool; 2]> {
     let exceeds = |later, earlier| Work::of(runs, later).exceeds(&Work::of(runs, earlier));
-    // Whichever instance goes second may update a record that the first has created for both, such as a counter.
+    // Whichever instance goes second may update a record that the first has created for both, such as a
+    // counter.
     let is_raced = |second| interchangeable && has_later_stage && !exceeds(second, 1);
     let differs =
         [0, 1].map(|first| first + 2 < runs.len() && exceeds(first + 2, first) && !is_raced(first + 2));

@@ -202,8 +202,9 @@ impl Search<'_> {
             Verdict::Serializable(_) => false,
         };
         let has_fault = !matches!(schedule.condition, Condition::Order | Condition::Wait);
-        // Without a fault, work can have been left to a later run only if an instance has written nothing, or if records
-        // are missing and none is wrong. Later runs could also overwrite a wrong value, but that is no repair.
+        // Without a fault, work can have been left to a later run only if an instance has written nothing, or
+        // if records are missing and none is wrong. Later runs could also overwrite a wrong value, but that
+        // is no repair.
         let has_given_up = |instance| writes(&record.of(instance), &self.profile).is_empty();
         let is_missing = |difference: &Difference| difference.is_count && difference.harm == Harm::Lost;
         let is_pending = match &verdict {
@@ -243,7 +244,7 @@ impl Search<'_> {
         let short_lease = expiry.and_then(|lease| lease.length).filter(|length| *length <= SHORT_LEASE);
         let real_wait = short_lease.or(timer).map_or(Duration::ZERO, |length| length + WAIT_MARGIN);
         // The test of a fix saves the repetition, unless only a real wait can show that the lease fires.
-        if matches!(self.scope, Scope::Fix(_)) && real_wait.is_zero() {
+        if matches!(self.scope, Scope::Fix { .. }) && real_wait.is_zero() {
             return Ok(Outcome::Failed(first));
         }
         // A result that cannot change the exit code is only checked for unstable data.

@@ -1,7 +1,7 @@
 //! Runs a program once more after its race with another, to tell postponed work from lost work.
 //!
-//! Take a producer that adds events, and a consumer that processes them. Right after a race, the data can mislead in
-//! both directions:
+//! Take a producer that adds events, and a consumer that processes them. Right after a race, the data can
+//! mislead in both directions:
 //!
 //! - It looks right, but the consumer's watermark has moved past an event that it never saw. Times and new IDs are
 //!   masked, so only the consumer's next run shows that the event is skipped.
@@ -26,14 +26,17 @@ use crate::job::record::{JOB, Program, RIVAL};
 use crate::job::runner::{Abort, Experiment};
 use crate::wire::Access;
 
-/// A program that catches up with the other: it has work after a run of the other, and less after a run of its own.
+/// A program that catches up with the other: it has work after a run of the other, and less after a run of
+/// its own.
 #[derive(Clone, Copy)]
 pub(super) struct Follower {
     program: Program,
-    /// Whether it takes the other's records and turns them into something new. Only such a run can finish postponed
-    /// work. Any other may merely overwrite damage, as a report or the invalidation of a cache does.
+    /// Whether it takes the other's records and turns them into something new. Only such a run can finish
+    /// postponed work. Any other may merely overwrite damage, as a report or the invalidation of a cache
+    /// does.
     consumes: bool,
-    /// Whether it may skip an item without a sign in the data. A program that only marks or deletes the items cannot.
+    /// Whether it may skip an item without a sign in the data. A program that only marks or deletes the items
+    /// cannot.
     may_skip: bool,
 }
 
@@ -73,7 +76,8 @@ impl Search<'_> {
         Ok(followers)
     }
 
-    /// Returns `true` if a program reads and changes a place apart from those of the items that were `produced`.
+    /// Returns `true` if a program reads and changes a place apart from those of the items that were
+    /// `produced`.
     fn keeps_position(&self, program: Program, produced: &Rows) -> bool {
         let of_items = produced.places();
         self.profile.traces.iter().filter(|trace| trace.program == program).any(|trace| {
@@ -158,8 +162,8 @@ impl Search<'_> {
         Ok(None)
     }
 
-    /// Softens a failure in which one program ran between two items of the other, and may only have grouped them in
-    /// another way. Whether the items belong together is for the user, or the user's checks, to say.
+    /// Softens a failure in which one program ran between two items of the other, and may only have grouped
+    /// them in another way. Whether the items belong together is for the user, or the user's checks, to say.
     fn between_items(
         &mut self,
         experiment: &Experiment,

@@ -1,16 +1,19 @@
-//! Guesses the next experiments of the search, so that a runner with several sets of servers can start them early.
+//! Guesses the next experiments of the search, so that a runner with several sets of servers can start them
+//! early.
 //!
-//! The search itself stays sequential, and takes a result only for exactly the experiment that it needs. A wrong
-//! guess therefore wastes a run, and cannot change the verdict.
+//! The search itself stays sequential, and takes a result only for exactly the experiment that it needs. A
+//! wrong guess therefore wastes a run, and cannot change the verdict.
 
 use fencepost_scenarios::internal::job::{Condition, Schedule};
 
-use super::{Search, preceding};
+use super::Search;
+use super::pruning::preceding;
 use crate::job::comparison::footprint::Footprint;
 use crate::job::record::Wait;
 use crate::job::runner::Experiment;
 
-/// The most schedules that are guessed at a time. The guess is made again after each one, with what that has shown.
+/// The most schedules that are guessed at a time. The guess is made again after each one, with what that has
+/// shown.
 const SCHEDULES_MAX: usize = 20;
 
 impl Search<'_> {
@@ -19,7 +22,8 @@ impl Search<'_> {
         let mut experiments = Vec::new();
         // The last schedule that is expected to be pruned or to run, with the expected behaviour of B in it.
         let mut latest = None::<(Schedule, Footprint)>;
-        // If `order` fails, no other condition is tried. After that, the slow trials of `wait` should start first.
+        // If `order` fails, no other condition is tried. After that, the slow trials of `wait` should start
+        // first.
         let has_order = self.pending.front().is_some_and(|next| next.condition == Condition::Order);
         let mut schedules: Vec<Schedule> = self.pending.iter().copied().collect();
         schedules.retain(|schedule| !has_order || schedule.condition == Condition::Order);
@@ -42,7 +46,8 @@ impl Search<'_> {
         experiments
     }
 
-    /// Returns the experiments of a schedule, as far as the leases that are known or likely so far suggest them.
+    /// Returns the experiments of a schedule, as far as the leases that are known or likely so far suggest
+    /// them.
     fn likely_experiments(&self, schedule: Schedule) -> Vec<Experiment> {
         let expiries = match (schedule.condition, schedule.stop) {
             // A stop that is pruned under `order` mostly is under `expiry` too.

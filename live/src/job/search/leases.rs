@@ -28,7 +28,7 @@ use crate::job::runner::{Abort, Experiment};
 /// same baseline progress (the inner key) share one search.
 pub(crate) type Leases = BTreeMap<Vec<ClockAdvance>, BTreeMap<BTreeSet<Progress>, Vec<ClockAdvance>>>;
 
-fn advances_of(expiries: &[Expiry]) -> Vec<ClockAdvance> {
+pub(super) fn advances_of(expiries: &[Expiry]) -> Vec<ClockAdvance> {
     expiries.iter().map(|expiry| expiry.clock_advance.clone()).collect()
 }
 
@@ -74,29 +74,8 @@ impl Search<'_> {
         Ok(Some(vec![experiment]))
     }
 
-    /// Returns the footprints of the previous stop if this `expiry` schedule must end as that one did.
-    ///
-    /// That is so if A only reads a table in between, and neither the skipped time nor the rival changes that table.
-    pub(super) fn equivalent_takeovers(&self, schedule: Schedule) -> Option<Vec<Footprint>> {
-        let stop = schedule.stop.filter(|_| schedule.condition == Condition::Expiry && !schedule.overlaps)?;
-        let earlier = Schedule { stop: Some(stop.checked_sub(1)?), ..schedule };
-        let (_, footprints) = self.takeovers.iter().find(|(known, _)| *known == earlier)?;
-        let trace = self.profile.trace(schedule);
-        let (read, clock_advances) = (&trace.exchanges[stop - 1], advances_of(&trace.expiries(stop)));
-        let mut aged_places = clock_advances.iter().flat_map(|clock_advance| &clock_advance.places);
-        // The same leases are found only if the rival also behaves the same when no time passes.
-        let plain = Schedule { condition: Condition::Order, ..schedule };
-        let is_equivalent = read.server.is_database()
-            && read.is_plain_read(&self.server_info.indirections)
-            && !aged_places.any(|place| read.mentions(place))
-            && clock_advances == advances_of(&trace.expiries(stop - 1))
-            && self.equivalent(plain).is_some()
-            && footprints.iter().all(|footprint| self.commutes(plain, footprint));
-        is_equivalent.then(|| footprints.clone())
-    }
-
-    /// Returns the advances at a stop that have let a rival in at another stop with the same holds, or `None` if none
-    /// has been tried.
+    /// Returns the advances at a stop that have let a rival in at another stop with the same holds, or `None`
+    /// if none has been tried.
     pub(super) fn proven_leases(&self, schedule: Schedule, stop: usize) -> Option<Vec<Expiry>> {
         let mut expiries = self.profile.trace(schedule).expiries(stop);
         let progress = self
@@ -107,7 +86,8 @@ impl Search<'_> {
         Some(expiries)
     }
 
-    /// Returns the stop at which A holds what it leaves behind, or `None` if it does not crash in this schedule.
+    /// Returns the stop at which A holds what it leaves behind, or `None` if it does not crash in this
+    /// schedule.
     pub(super) fn stop_of_crash(&self, schedule: Schedule) -> Option<usize> {
         let last = self.profile.trace(schedule).exchanges.len().saturating_sub(1);
         match schedule.condition {
@@ -140,11 +120,11 @@ impl Search<'_> {
         Ok(self.known_lease(schedule, stop))
     }
 
-    /// Returns the longest advance at a stop that has let a rival in so far, or else the shortest known lifetime of a
-    /// record that the job releases.
+    /// Returns the longest advance at a stop that has let a rival in so far, or else the shortest known
+    /// lifetime of a record that the job releases.
     ///
-    /// A marker such as "sent today", which even a complete run leaves behind, does not count: its expiry would make
-    /// the work due again.
+    /// A marker such as "sent today", which even a complete run leaves behind, does not count: its expiry
+    /// would make the work due again.
     pub(super) fn known_lease(&self, schedule: Schedule, stop: usize) -> Option<Expiry> {
         let mut expiries = self.profile.trace(schedule).expiries(stop);
         expiries.retain(|expiry| !expiry.is_marker);

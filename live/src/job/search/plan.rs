@@ -63,7 +63,8 @@ pub(crate) fn stages(profile: &Profile, has_rival: bool) -> Vec<Stage<'_>> {
     bases.into_iter().flatten().map(|base| Stage { base, trace: profile.trace(base) }).collect()
 }
 
-/// Returns the stops that follow the last read of some data before the first write to it. Most races are there.
+/// Returns the stops that follow the last read of some data before the first write to it. Most races are
+/// there.
 fn after_reads(trace: &Trace, profile: &Profile) -> BTreeSet<usize> {
     let stop_for = |place: &Place| {
         let write =
@@ -84,8 +85,8 @@ pub(crate) fn schedules_of(
 ) -> Vec<Schedule> {
     let (mut schedules, mut likeliest) = (Vec::new(), Vec::new());
     for Stage { base, trace } in stages(profile, job.has_rival()) {
-        // If the two instances run the same code, their values can decide which of them loses a race. They do not decide
-        // whether a fault does damage, or which path a later run takes.
+        // If the two instances run the same code, their values can decide which of them loses a race. They do
+        // not decide whether a fault does damage, or which path a later run takes.
         let is_mirror_image =
             base.is_swapped && job.is_own_rival() && trace.has_requests_of(profile.rival_trace(base));
         if is_mirror_image && (condition != Condition::Order || base.is_later_run) {

@@ -1,4 +1,5 @@
-//! Finds the `order` schedules that need no run, because they must end as the schedule before them did.
+//! Finds the schedules of `order` and `expiry` that need no run, because they must end as the one before them
+//! did.
 //!
 //! Two adjacent stops differ only in whether one request of A comes before or after all that B, the rival,
 //! does. If that request commutes with B's, the search skips the later stop. For example, A's `SELECT * FROM
@@ -9,27 +10,75 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use fencepost_scenarios::internal::job::{Condition, Schedule, Switches};
+
+use super::Search;
+use super::leases::advances_of;
 use crate::job::comparison::footprint::Footprint;
 use crate::job::comparison::profile::Profile;
 use crate::job::comparison::trace::Trace;
 use crate::job::record::exchange::{Exchange, transaction_before};
 use crate::job::record::state::Rows;
 
+impl Search<'_> {
+    /// Returns the footprint of the previous stop if this `order` schedule must end as that one did.
+    pub(super) fn equivalent(&self, schedule: Schedule) -> Option<Footprint> {
+        let footprint = self.footprint(preceding(schedule)?)?;
+        self.commutes(schedule, &footprint).then_some(footprint)
+    }
+
+    /// Returns the footprints of the previous stop if this `expiry` schedule must end as that one did.
+    ///
+    /// That is so if A only reads a table in between, and neither the skipped time nor the rival changes that
+    /// table.
+    pub(super) fn equivalent_takeovers(&self, schedule: Schedule) -> Option<Vec<Footprint>> {
+        let stop = schedule.stop.filter(|_| schedule.condition == Condition::Expiry && !schedule.overlaps)?;
+        let earlier = Schedule { stop: Some(stop.checked_sub(1)?), ..schedule };
+        let (_, footprints) = self.takeovers.iter().find(|(known, _)| *known == earlier)?;
+        let trace = self.profile.trace(schedule);
+        let (read, clock_advances) = (&trace.exchanges[stop - 1], advances_of(&trace.expiries(stop)));
+        let mut aged_places = clock_advances.iter().flat_map(|clock_advance| &clock_advance.places);
+        // The same leases are found only if the rival also behaves the same when no time passes.
+        let plain = Schedule { condition: Condition::Order, ..schedule };
+        let is_equivalent = read.server.is_database()
+            && read.is_plain_read(&self.server_info.indirections)
+            && !aged_places.any(|place| read.mentions(place))
+            && clock_advances == advances_of(&trace.expiries(stop - 1))
+            && self.equivalent(plain).is_some()
+            && footprints.iter().all(|footprint| self.commutes(plain, footprint));
+        is_equivalent.then(|| footprints.clone())
+    }
+
+    /// Returns `true` if the request before the stop of a schedule commutes with all that the rival does.
+    pub(super) fn commutes(&self, schedule: Schedule, rival: &Footprint) -> bool {
+        let Some(index) = preceding(schedule).and_then(|earlier| earlier.stop) else { return false };
+        let (profile, indirections) = (&self.profile, &self.server_info.indirections);
+        AdjacentStops { profile, indirections, trace: profile.trace(schedule), index, rival }.commute()
+    }
+}
+
+/// Returns the schedule that stops one request earlier, if this is one of `order` with a single stop.
+pub(super) fn preceding(schedule: Schedule) -> Option<Schedule> {
+    let is_single_stop = schedule.condition == Condition::Order && schedule.switches == Switches::None;
+    let stop = schedule.stop.filter(|_| is_single_stop)?.checked_sub(1)?;
+    Some(Schedule { stop: Some(stop), ..schedule })
+}
+
 /// One request of A, and what the rival did when A was paused before it.
-pub(crate) struct AdjacentStops<'n> {
-    pub(crate) profile: &'n Profile,
+struct AdjacentStops<'n> {
+    profile: &'n Profile,
     /// The views and routines through which a query can reach tables that it does not name.
-    pub(crate) indirections: &'n BTreeSet<String>,
-    pub(crate) trace: &'n Trace,
+    indirections: &'n BTreeSet<String>,
+    trace: &'n Trace,
     /// The index in `trace` of the request between the two stops.
-    pub(crate) index: usize,
-    pub(crate) rival: &'n Footprint,
+    index: usize,
+    rival: &'n Footprint,
 }
 
 impl AdjacentStops<'_> {
     /// Returns `true` if it makes no difference whether the request comes before or after all that the rival
     /// did.
-    pub(crate) fn commute(&self) -> bool {
+    fn commute(&self) -> bool {
         let is_independent = self.rival_requests().next().is_none() || self.reads_other_data();
         (is_independent && !self.is_clock_read() || self.is_rival_shut_out()) && !self.may_disconnect()
     }

@@ -1,7 +1,8 @@
-//! Chooses schedules that switch between the instances more than once, for races that a single stop cannot show.
+//! Chooses schedules that switch between the instances more than once, for races that a single stop cannot
+//! show.
 //!
-//! For example, B briefly takes a lock to see whether it is free, and A asks for that lock at just that moment. Both
-//! must be paused for that:
+//! For example, B briefly takes a lock to see whether it is free, and A asks for that lock at just that
+//! moment. Both must be paused for that:
 //!
 //! ```text
 //! order:3+turns-1       A stops before its third request, B sends one, A runs to its end, and then B.
@@ -9,10 +10,10 @@
 //! order:3+lockstep      From that stop on, B and A send one request each in turn.
 //! ```
 //!
-//! There are too many such schedules to try all. As in probabilistic concurrency testing (Burckhardt et al., 2010),
-//! a few switches are drawn at random, because most races need only a few. The seed is fixed, so that an audit
-//! always tries the same ones. The single stops have already shown what B does at each, so a switch is placed only
-//! after a request that touches shared data.
+//! There are too many such schedules to try all. As in probabilistic concurrency testing (Burckhardt et al.,
+//! 2010), a few switches are drawn at random, because most races need only a few. The seed is fixed, so that
+//! an audit always tries the same ones. The single stops have already shown what B does at each, so a switch
+//! is placed only after a request that touches shared data.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +31,8 @@ use crate::job::record::state::Place;
 const TWO_STOPS_MAX: usize = 24;
 /// The most schedules with further switches, and the most that alternate from a stop.
 const DEEPER_MAX: usize = 4;
-/// The most requests in one of those further turns. Short turns are what instances that start together produce.
+/// The most requests in one of those further turns. Short turns are what instances that start together
+/// produce.
 const TURN_MAX: u64 = 4;
 
 /// The requests after which a switch can matter.
@@ -64,8 +66,9 @@ impl<'p> SharedData<'p> {
     }
 }
 
-/// Returns the schedules to try after the single stops, given the behaviour of B at each of those. A search that
-/// `is_repeated` on other data gets a quarter as many, because the first has already tried the same code.
+/// Returns the schedules to try after the single stops, given the behaviour of B at each of those. A search
+/// that `is_repeated` on other data gets a quarter as many, because the first has already tried the same
+/// code.
 pub(super) fn schedules_with_switches(
     profile: &Profile,
     footprints: &[KnownFootprint],

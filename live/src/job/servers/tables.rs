@@ -46,9 +46,9 @@ const SECRETS_MAX: usize = 1_000;
 /// The most columns of a prepared table that is searched for settings, such as the row
 /// `('smtp_password', …)`. It must cover a name, a value, and a few columns such as an ID, a type and times.
 const SETTINGS_COLUMNS_MAX: usize = 8;
-/// The number of values that the first sequence skips in the warm-up run, as after that many rollbacks. The second
-/// skips twice as many, and so on. New IDs then differ from those of other runs and other sequences, which shows where
-/// the job copies them to.
+/// The number of values that the first sequence skips in the warm-up run, as after that many rollbacks. The
+/// second skips twice as many, and so on. New IDs then differ from those of other runs and other sequences,
+/// which shows where the job copies them to.
 const SKIPPED_IDS: u64 = 7;
 /// The time limit for one of the audit's own statements. It must be long enough to load or copy all prepared
 /// data.
@@ -94,8 +94,8 @@ pub(crate) trait Dialect {
     /// Makes a database that exists the one that the job's variables select.
     fn select_database(&mut self, name: &str) -> QueryResult<()>;
 
-    /// Writes all committed changes to the server's files. Returns the statements that restore the settings which
-    /// those files lack.
+    /// Writes all committed changes to the server's files. Returns the statements that restore the settings
+    /// which those files lack.
     fn flush(&mut self) -> QueryResult<Vec<String>>;
 
     /// Returns a row with the name of a partition and that of a table, for each table to which it belongs.
@@ -110,8 +110,8 @@ pub(crate) trait Dialect {
     /// Returns a text that changes with any DDL.
     fn schema_fingerprint(&mut self) -> QueryResult<String>;
 
-    /// Returns the statements that make each sequence continue where it is now. The n-th of them first skips n times
-    /// `skipped` values.
+    /// Returns the statements that make each sequence continue where it is now. The n-th of them first skips
+    /// n times `skipped` values.
     fn sequence_resets(&mut self, skipped: u64) -> QueryResult<Vec<String>>;
 
     /// Returns the names of the views, routines and other objects through which a query reads tables that it

@@ -24,8 +24,8 @@ pub struct Schedule {
     pub is_equal: bool,
     /// Whether the prepared data includes one run of the job, and whether it includes one of its rival.
     pub has_run: [bool; 2],
-    /// The number of serial runs in the prepared data, if it is not given by `has_run`. A job and its rival take
-    /// turns in those.
+    /// The number of serial runs in the prepared data, if it is not given by `has_run`. A job and its rival
+    /// take turns in those.
     pub earlier_runs: u8,
 }
 
@@ -34,8 +34,8 @@ pub struct Schedule {
 pub enum Switches {
     /// B runs as far as it can, and then A.
     None,
-    /// B, A and B again send so many requests, up to the first zero. The instance whose turn is next then runs as
-    /// far as it can. This is written like `+turns-2-1`.
+    /// B, A and B again send so many requests, up to the first zero. The instance whose turn is next then
+    /// runs as far as it can. This is written like `+turns-2-1`.
     Turns([u8; 3]),
     /// B and A send one request each in turn.
     Lockstep,

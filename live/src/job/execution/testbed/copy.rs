@@ -1,7 +1,7 @@
 //! Starts a second testbed with the prepared data of the first.
 //!
-//! It gets a copy of the data, and runs neither `--setup` nor `--prepare`. Those could yield other IDs and tokens,
-//! and may write files that running instances use.
+//! It gets a copy of the data, and runs neither `--setup` nor `--prepare`. Those could yield other IDs and
+//! tokens, and may write files that running instances use.
 
 use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::internal::job::Job;
@@ -78,8 +78,8 @@ impl<'a> Testbed<'a> {
             is_copy: true,
             ..Testbed::on(Servers::start_copy(job, data)?, job, &[], guard, operator, secrets)
         };
-        // A service sends more requests for its first call, and a patch that delays a release relies on Redis having
-        // cached its script.
+        // A service sends more requests for its first call, and a patch that delays a release relies on Redis
+        // having cached its script.
         let mut programs = vec![JOB, testbed.rival()];
         programs.retain(|program| {
             testbed.is_service(*program) || matches!(patch, Some(Patch::LateRelease { .. }))

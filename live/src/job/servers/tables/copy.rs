@@ -1,7 +1,8 @@
 //! Hands the prepared data of a database to a server that has started from a copy of its files.
 //!
-//! The copy recovers as after a crash. That keeps every committed row, but moves sequences ahead and empties unlogged
-//! tables. So the sequences are set as on the original, and a copy with other numbers of rows is refused.
+//! The copy recovers as after a crash. That keeps every committed row, but moves sequences ahead and empties
+//! unlogged tables. So the sequences are set as on the original, and a copy with other numbers of rows is
+//! refused.
 
 use std::collections::BTreeMap;
 

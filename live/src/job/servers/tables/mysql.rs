@@ -189,7 +189,8 @@ impl Dialect for Mysql {
     fn sequence_resets(&mut self, skipped: u64) -> QueryResult<Vec<String>> {
         let statements = self.query_catalogue(&format!(
             "SELECT CONCAT('ALTER TABLE `', REPLACE(table_schema, '`', '``'), '`.`', REPLACE(table_name, '`', '``'),
-                '` AUTO_INCREMENT = ', COALESCE(auto_increment, 1) + {skipped} * ROW_NUMBER() OVER (ORDER BY table_schema, table_name))
+                '` AUTO_INCREMENT = ', COALESCE(auto_increment, 1)
+                    + {skipped} * ROW_NUMBER() OVER (ORDER BY table_schema, table_name))
             FROM information_schema.columns JOIN information_schema.tables USING (table_schema, table_name)
             WHERE table_schema IN (:own) AND extra LIKE '%auto_increment%'"
         ))?;

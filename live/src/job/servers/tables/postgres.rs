@@ -83,8 +83,8 @@ const SEQUENCES: &str = "
             AND a.atttypid = ANY ('{int2,int4,int8}'::regtype[]) LIMIT 1), 'NULL')
     FROM pg_sequence s JOIN pg_class c ON c.oid = s.seqrelid WHERE c.relpersistence <> 't'";
 
-/// Gives a session the search path of the job's sessions, which the audit's client overrides when it connects. A
-/// setting for the role precedes one for the database.
+/// Gives a session the search path of the job's sessions, which the audit's client overrides when it
+/// connects. A setting for the role precedes one for the database.
 const OWN_SEARCH_PATH: &str = "
     SELECT set_config(name, coalesce((
         SELECT substr(entry, length('search_path=') + 1) FROM pg_db_role_setting, unnest(setconfig) entry

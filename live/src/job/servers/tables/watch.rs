@@ -1,9 +1,10 @@
-//! Chooses the tables that are read after a request or a run, so that the cost of an audit does not follow the size
-//! of those that the job leaves alone.
+//! Chooses the tables that are read after a request or a run, so that the cost of an audit does not follow
+//! the size of those that the job leaves alone.
 //!
-//! The warm-up reads every table. After that, a table is read only if a run has changed it, or if a statement that can
-//! write has named it. A trigger or a function can still change another one. Such a table is not restored either, so
-//! the change lasts, and one full reading at the end of the search finds it. The search is then repeated.
+//! The warm-up reads every table. After that, a table is read only if a run has changed it, or if a statement
+//! that can write has named it. A trigger or a function can still change another one. Such a table is not
+//! restored either, so the change lasts, and one full reading at the end of the search finds it. The search
+//! is then repeated.
 
 use std::collections::BTreeSet;
 
@@ -32,7 +33,8 @@ impl Watch {
 }
 
 impl Tables {
-    /// Returns `true` if a table that is left out has changed or cannot be read. None is left out from then on.
+    /// Returns `true` if a table that is left out has changed or cannot be read. None is left out from then
+    /// on.
     pub(crate) fn has_missed_changes(&mut self) -> bool {
         let before = self.watch.clone();
         if !before.is_selective || before.has_failed {

@@ -56,6 +56,7 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
         compared,
         excluded,
         masked,
+        overwritten,
         notes,
         contacts,
         fixes,
@@ -72,7 +73,7 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
     secrets.keep_readable([compared.as_slice(), excluded].concat());
     let (mut texts, mut all_differences) = (job_texts(job), Vec::new());
     let mut all_events = Vec::from_iter(trace);
-    texts.extend([compared, excluded, masked, notes].into_iter().flatten());
+    texts.extend([compared, excluded, masked, overwritten, notes].into_iter().flatten());
     for Fix { change, sql, consequence, evidence, status: _ } in fixes {
         texts.extend([change, consequence, evidence].into_iter().chain(sql));
     }

@@ -69,9 +69,14 @@ impl Attempt<'_> {
         if is_cut_short {
             let has_plan =
                 !audit.untried.is_empty() || audit.results.iter().any(|result| result.schedules > 0);
-            audit
-                .untried
-                .push(if has_plan { "the races of any later stage" } else { "all schedules" }.to_owned());
+            audit.untried.push(
+                if has_plan {
+                    "whatever would have followed, such as a race at a quota"
+                } else {
+                    "all schedules"
+                }
+                .to_owned(),
+            );
         }
         let search_results = if is_cut_short { Vec::new() } else { result? };
 

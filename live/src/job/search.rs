@@ -40,7 +40,7 @@ mod plan;
 mod pruning;
 mod switches;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{
@@ -55,6 +55,7 @@ use self::plan::{Stage, sample, schedules_of, stages};
 use self::switches::schedules_with_switches;
 use super::comparison::crash::crash_of;
 use super::comparison::footprint::Footprint;
+use super::comparison::overwrite::encoded_overwrite;
 use super::comparison::participation::writes;
 use super::comparison::profile::Profile;
 use super::explanation::coverage::describe_coverage;
@@ -93,6 +94,8 @@ pub(crate) struct Search<'s> {
     /// The best chance to take over that skipped time has given B. It explains an `expiry` that has no trial.
     time_skip: TimeSkip,
     crashes: Crashes,
+    /// The encoded values that an instance has overwritten after a stale read, in a schedule that passed.
+    overwritten: BTreeSet<String>,
     /// Whether B has once been left waiting for the lock of a killed A. One such trial is run per search.
     has_tried_waiter: bool,
     /// The number of runs since the calibration that could have shown unstable data.
@@ -187,6 +190,7 @@ pub(crate) fn run_search(
         finished: 0,
         time_skip: TimeSkip::None,
         crashes: Crashes::default(),
+        overwritten: BTreeSet::new(),
         has_tried_waiter: false,
         stable_runs: 0,
         suspects: BTreeMap::new(),
@@ -197,6 +201,7 @@ pub(crate) fn run_search(
         audit.untried = search.untried();
     }
     audit.has_deadlock = search.crashes.has_deadlock;
+    audit.overwritten = search.overwritten.iter().cloned().collect();
     search.conclude_interleavings(audit);
     let failure = audit.failure().and_then(|result| result.finding.as_ref());
     let failed = failure.and_then(|finding| search.suspects.remove(&finding.schedule.to_string()));
@@ -227,7 +232,7 @@ fn locate(schedule: Schedule, stages: &[Stage<'_>]) -> Result<Schedule, Error> {
         (schedule.condition != Condition::Expiry || !trace.expiries(stop).is_empty())
             .then_some(Schedule { stop: Some(stop), ..schedule })
     });
-    let advice = "its requests have changed; run the audit without --schedule";
+    let advice = "its requests may have changed; run the audit without --schedule";
     located.ok_or_else(|| Error::Refused(format!("the job has no schedule {schedule}\n{advice}")))
 }
 
@@ -472,6 +477,7 @@ impl Search<'_> {
             self.footprints.push(KnownFootprint { schedule, footprint: Footprint::of(trial) });
         }
         self.crashes.has_deadlock |= trial.record.exchanges.iter().any(Exchange::is_deadlock_victim);
+        self.overwritten.extend(encoded_overwrite(&trial.record, &self.profile));
         self.crashes.schedules += 1;
         self.stable_runs += 1;
         // A later run says nothing about work that only the first one does.

@@ -128,6 +128,7 @@ pub(crate) fn merge(audit: &mut JobAudit, earlier: &JobAudit) {
         (&mut audit.compared, &earlier.compared),
         (&mut audit.excluded, &earlier.excluded),
         (&mut audit.masked, &earlier.masked),
+        (&mut audit.overwritten, &earlier.overwritten),
     ] {
         let union: BTreeSet<String> = names.iter().chain(others).cloned().collect();
         *names = union.into_iter().collect();

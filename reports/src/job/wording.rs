@@ -158,8 +158,12 @@ impl Conclusion {
                     "The database ended one transaction, and the job handled that error. {caution}"
                 )),
             ),
+            (None, None) if !audit.overwritten.is_empty() => {
+                (Signal::Warn, "No race was found in the data that could be compared.", caution)
+            }
             (None, None) => (Signal::Pass, "No race was found in the job.", caution),
         };
+        let advice = one_line(&format!("{} {advice}", overwritten(audit)));
         Conclusion { signal, answer: answer.to_owned(), addresses: Vec::new(), reason, advice }
     }
 
@@ -177,9 +181,21 @@ impl Conclusion {
 /// States what the end of the budget has left out, or returns nothing if the audit was complete.
 fn untried(audit: &JobAudit) -> String {
     match audit.is_out_of_budget {
-        true => format!("Not tried: {}. Raise --budget to try them.", enumeration(&audit.untried)),
+        true => format!("Not tried: {}. Raise --budget to go on.", enumeration(&audit.untried)),
         false => String::new(),
     }
+}
+
+/// Names the encoded values in which an update may have been lost, or returns nothing if there are none.
+fn overwritten(audit: &JobAudit) -> String {
+    if audit.overwritten.is_empty() {
+        return String::new();
+    }
+    format!(
+        "An update may be lost in {}: an instance read it, and overwrote it after the other had changed it. The value \
+         is encoded and differs between serial runs, so it was not compared. If it matters, decode it in a --check.",
+        enumeration(&audit.overwritten)
+    )
 }
 
 /// Says that a race needs the data of earlier runs, or returns nothing if the prepared data is enough.
@@ -328,7 +344,7 @@ pub(super) fn coverage(audit: &JobAudit) -> String {
         .then(|| format!(" Left out as a lock, short-lived or ignored: {}.", list(&audit.excluded)));
     let masked = (!audit.masked.is_empty()).then(|| {
         format!(
-            " Counted but not compared, because they are new IDs or differ between serial runs: {}.",
+            " Compared only by their number and links, because they are new IDs or differ between serial runs: {}.",
             list(&audit.masked)
         )
     });

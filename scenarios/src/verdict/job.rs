@@ -37,6 +37,8 @@ pub struct JobAudit {
     pub excluded: Vec<String>,
     /// The names of the values that were masked, because they differ between identical serial runs.
     pub masked: Vec<String>,
+    /// The names of those among them that are encoded, and that an instance overwrote after a stale read.
+    pub overwritten: Vec<String>,
     /// The requests that the two instances were given.
     pub variety: Variety,
     /// The changes that were considered for the failure.

@@ -117,6 +117,11 @@ fn real_jobs_have_a_headline_that_names_what_happened() {
     for (mut command, code, expected) in [
         (deadlock, 0, ["two instances can deadlock", "--require errors"]),
         (stuck, 0, ["leaves a stuck lock", "left without an expiry"]),
+        (
+            audit(&sandbox, "sh shell/encoded_cart.sh", ""),
+            0,
+            ["data that could be compared", "may be lost in cart"],
+        ),
         (outbox, 1, ["at-least-once delivery", "--allow session"]),
     ] {
         command.current_dir(format!("{ROOT}/tests/jobs"));

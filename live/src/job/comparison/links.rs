@@ -295,18 +295,18 @@ impl Description<'_> {
         [&self.cell].into_iter().chain(&self.partners).map(|cell| &cell.slot).collect()
     }
 
-    /// Returns a phrase such as "the value in orders.id (customer = ben)".
+    /// Returns a phrase such as "linked to orders.id (customer = ben)".
     fn text(&self) -> String {
         let Some(MaskedCell { slot, row }) = self.partners.first() else {
-            return "a value that no other new record has".to_owned();
+            return "linked to no other new record".to_owned();
         };
         let name =
             if slot.place.server.is_database() { row.name_of(&slot.column) } else { slot.place.name.clone() };
         let cells = describe(row.all_cells().filter(|_| slot.place.server.is_database()));
         let record = if cells.is_empty() { name } else { format!("{name} ({cells})") };
         match self.partners.len() {
-            1 => format!("the value in {record}"),
-            count => format!("the value in {count} records, such as {record}"),
+            1 => format!("linked to {record}"),
+            count => format!("linked to {count} records like {record}"),
         }
     }
 }
@@ -362,7 +362,7 @@ mod tests {
         let Difference { name, actual, expected, .. } = &wrong.differences[0];
         assert_eq!(
             [name, actual, expected],
-            ["lines.b", "the value in orders.a (b = ben)", "the value in orders.a (b = ana)"]
+            ["lines.b", "linked to orders.a (b = ben)", "linked to orders.a (b = ana)"]
         );
         assert!(!wrong.is_regrouped);
         assert!(

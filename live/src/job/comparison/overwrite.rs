@@ -15,14 +15,25 @@ use crate::job::record::{Record, Timestamp};
 /// Returns the name of a masked number that an instance has read, and then overwritten after another instance
 /// has changed it.
 pub(crate) fn masked_overwrite(record: &Record, profile: &Profile) -> Option<String> {
-    let mut numbers = masked_numbers(profile);
+    overwritten(record, profile, true)
+}
+
+/// Returns the name of an encoded value that is overwritten in the same way. That is what sessions and caches
+/// do as a rule, so it only qualifies a pass.
+pub(crate) fn encoded_overwrite(record: &Record, profile: &Profile) -> Option<String> {
+    overwritten(record, profile, false)
+}
+
+fn overwritten(record: &Record, profile: &Profile, is_number: bool) -> Option<String> {
+    let mut values = masked_values(profile, is_number);
     let (row, column) =
-        numbers.find(|(row, column)| is_overwritten(record, profile, &row.place, &column.to_lowercase()))?;
+        values.find(|(row, column)| is_overwritten(record, profile, &row.place, &column.to_lowercase()))?;
     Some(row.name_of(column))
 }
 
-/// Returns the row and the column of each masked number that one serial run leaves, and the next replaces.
-fn masked_numbers(profile: &Profile) -> impl Iterator<Item = (&Row, &String)> {
+/// Returns the row and the column of each masked number, or else of each encoded value, that one serial run
+/// leaves and the next replaces.
+fn masked_values(profile: &Profile, is_number: bool) -> impl Iterator<Item = (&Row, &String)> {
     let (normaliser, first_run, second_run) = (&profile.normaliser, &profile.traces[0], &profile.traces[1]);
     // Each holder is meant to overwrite a lock's values, such as a process ID.
     let is_lock = |row: &Row| second_run.locks().flat_map(|lock| &lock.row).any(|own| own.place == row.place);
@@ -42,7 +53,8 @@ fn masked_numbers(profile: &Profile) -> impl Iterator<Item = (&Row, &String)> {
                 && words_of(&without_times_and_ids).any(|word| {
                     word.parse::<u64>().is_ok() && words_of(without_noise).all(|kept| kept != word)
                 });
-            (without_noise.contains(VARIES) && hides_number && new?.value(column) != Some(value))
+            let is_wanted = if is_number { hides_number } else { !is_readable(value) };
+            (without_noise.contains(VARIES) && is_wanted && new?.value(column) != Some(value))
                 .then_some((old, column))
         })
     })

@@ -131,7 +131,7 @@ fn a_result_says_what_it_rests_on() {
         ("masked_total", "overwrote it after the other had changed it"),
         ("host_lock", "Errors, status: NotTested"),
         ("follow_up", "after one more run of the consumer"),
-        ("wrong_link", "the value in orders.id (customer = ben)"),
+        ("wrong_link", "linked to orders.id (customer = ben)"),
         ("late_expiry", "harm: Stuck"),
         ("probe", "switches: Turns"),
         ("postponed_bill", "spread over the rows"),

@@ -110,7 +110,14 @@ impl<'s> Series<'s> {
     /// series was cut off, such as "accounts.balance" or "the number of rows in projects".
     pub(super) fn moving_values(&self) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
-        let Some(start) = self.runs.len().checked_sub(2).filter(|_| !self.has_ended()) else { return names };
+        let Some(start) = self
+            .runs
+            .len()
+            .checked_sub(2)
+            .filter(|start| !self.is_idle(start + 1) || self.period > 1 && !self.is_idle(*start))
+        else {
+            return names;
+        };
         let requests: Vec<&Exchange> = self.runs[start..].iter().flat_map(|run| &run.exchanges).collect();
         let mut net_change = self.changes[start].clone();
         self.changes[start + 1].iter().for_each(|(row, count)| net_change.add(row.clone(), count));

@@ -11,6 +11,7 @@ pub(crate) mod sql;
 mod zookeeper;
 
 use std::collections::BTreeMap;
+use std::io;
 use std::net::{Ipv4Addr, TcpStream};
 use std::time::Duration;
 
@@ -256,8 +257,29 @@ pub(crate) fn connect(port: u16) -> Option<TcpStream> {
     Some(stream)
 }
 
+/// Repeats a read that a signal has interrupted.
+///
+/// The kernel does not restart a read from a socket with a timeout. The exit of any child can interrupt one while
+/// another thread is starting a process, and the response would then be taken for that to the next request.
+pub(crate) fn uninterrupted<T>(mut read: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    loop {
+        match read() {
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            result => return result,
+        }
+    }
+}
+
 /// Writes 128 bits in the form of a UUID.
 pub(crate) fn uuid(bits: u128) -> String {
     let hex = format!("{bits:032x}");
     [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-")
+}
+
+#[test]
+fn a_read_is_repeated_only_after_a_signal() {
+    let mut errors =
+        [io::ErrorKind::Interrupted, io::ErrorKind::Interrupted, io::ErrorKind::TimedOut].into_iter();
+    let result = uninterrupted(|| Err::<(), _>(errors.next().unwrap().into()));
+    assert_eq!(result.unwrap_err().kind(), io::ErrorKind::TimedOut);
 }

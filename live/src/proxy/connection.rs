@@ -11,6 +11,7 @@ use super::tapped::{Arrival, Part, Tapped};
 use super::{Peer, Route, Shared, Source, connect};
 use crate::process::{background, lock};
 use crate::tap::Interference;
+use crate::wire::uninterrupted;
 
 const CHUNK_BYTES: usize = 16 << 10;
 /// The number of held chunks at which the sender gets backpressure.
@@ -143,8 +144,10 @@ impl Connection {
 
     /// Waits briefly for more bytes from the caller, and returns `true` if there are any.
     fn caller_goes_on(&self) -> bool {
-        let peeked =
-            self.caller.set_read_timeout(Some(PARTIAL_REQUEST)).and_then(|()| self.caller.peek(&mut [0]));
+        let peeked = self
+            .caller
+            .set_read_timeout(Some(PARTIAL_REQUEST))
+            .and_then(|()| uninterrupted(|| self.caller.peek(&mut [0])));
         self.caller.set_read_timeout(None).is_ok() && matches!(peeked, Ok(1))
     }
 

@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use super::{Decoder, Record, Request, Snapshot, Wire, connect};
+use super::{Decoder, Record, Request, Snapshot, Wire, connect, uninterrupted};
 use crate::process::lock;
 pub(crate) use decoder::{READS, Resp};
 pub(crate) use frame::Frame;
@@ -170,7 +170,7 @@ fn exchange(mut stream: TcpStream, arguments: &[&str]) -> Option<(TcpStream, Fra
     stream.write_all(format!("*{}\r\n{body}", arguments.len()).as_bytes()).ok()?;
     let (mut bytes, mut chunk) = (Vec::new(), [0; 4096]);
     loop {
-        let length = stream.read(&mut chunk).ok().filter(|length| *length > 0)?;
+        let length = uninterrupted(|| stream.read(&mut chunk)).ok().filter(|length| *length > 0)?;
         bytes.extend(&chunk[..length]);
         if let Some(frame) = Frame::take(&mut bytes).ok()? {
             return Some((stream, frame));

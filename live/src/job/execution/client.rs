@@ -12,6 +12,7 @@ use fencepost_scenarios::internal::shorten;
 use crate::job::record::Ending;
 use crate::proxy::connect;
 use crate::wire::http::{Parsed, Parser};
+use crate::wire::uninterrupted;
 
 /// The bytes of a response that are kept. The rest is read and dropped.
 const RESPONSE_MAX: usize = 4 << 20;
@@ -45,7 +46,7 @@ pub(crate) fn send_request(port: u16, request: &Trigger, timeout: Option<Duratio
     let mut stream = connect(port).ok()?;
     stream.write_all(text.as_bytes()).and_then(|()| stream.set_read_timeout(timeout)).ok()?;
     let (mut bytes, mut chunk) = (Vec::new(), [0; 16 << 10]);
-    while let Ok(length @ 1..) = stream.read(&mut chunk) {
+    while let Ok(length @ 1..) = uninterrupted(|| stream.read(&mut chunk)) {
         bytes.extend(&chunk[..length.min(RESPONSE_MAX - bytes.len())]);
         // A handler may go on working while it sends the body, so the status alone is not the end.
         stream.set_read_timeout(Some(BODY_TIMEOUT)).ok()?;

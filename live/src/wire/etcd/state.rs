@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::message::Message;
 use crate::wire::http::Parser;
-use crate::wire::{Record, Snapshot, connect};
+use crate::wire::{Record, Snapshot, connect, uninterrupted};
 
 /// Each query of a lease costs a round trip to the leader.
 const LEASE_QUERY_INTERVAL: Duration = Duration::from_millis(200);
@@ -103,7 +103,7 @@ impl Client {
         self.stream.write_all((head + &body).as_bytes()).ok()?;
         let (mut chunk, mut responses) = ([0; 4096], Vec::new());
         while responses.is_empty() {
-            let length = self.stream.read(&mut chunk).ok().filter(|&length| length > 0)?;
+            let length = uninterrupted(|| self.stream.read(&mut chunk)).ok().filter(|&length| length > 0)?;
             self.parser.parse(&chunk[..length], &mut responses)?;
         }
         responses.pop().map(|response| response.body).filter(|body| body["header"].is_object())

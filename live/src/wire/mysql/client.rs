@@ -9,7 +9,7 @@ use super::packet::capability::{
 };
 use super::packet::{frame, take};
 use super::reply::{Expected, Reply, Table};
-use crate::wire::connect;
+use crate::wire::{connect, uninterrupted};
 
 const UTF8MB4: u8 = 45;
 const COM_QUERY: u8 = 3;
@@ -70,7 +70,7 @@ impl Client {
                 return Some(payload);
             }
             let mut chunk = [0; 4096];
-            let length = self.stream.read(&mut chunk).ok().filter(|&length| length > 0)?;
+            let length = uninterrupted(|| self.stream.read(&mut chunk)).ok().filter(|&length| length > 0)?;
             self.received.extend(&chunk[..length]);
         }
     }

@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use super::message::{Fields, error_field, frame, take};
-use crate::wire::connect;
+use crate::wire::{connect, uninterrupted};
 
 const PROTOCOL_3: i32 = 3 << 16;
 const CLEARTEXT_PASSWORD: i32 = 3;
@@ -86,7 +86,7 @@ impl Client {
                 return Some(message);
             }
             let mut chunk = [0; 4096];
-            let length = self.stream.read(&mut chunk).ok().filter(|&length| length > 0)?;
+            let length = uninterrupted(|| self.stream.read(&mut chunk)).ok().filter(|&length| length > 0)?;
             self.received.extend(&chunk[..length]);
         }
     }

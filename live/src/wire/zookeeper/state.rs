@@ -7,7 +7,7 @@ use std::time::Instant;
 use super::packet::{DELETE, Fields, GET_CHILDREN, GET_DATA, NO_NODE, sized, take};
 use super::{Deadlines, RESERVED};
 use crate::process::lock;
-use crate::wire::{Record, Snapshot, connect};
+use crate::wire::{Record, Snapshot, connect, uninterrupted};
 
 const SESSION_TIMEOUT_MS: i32 = 60_000;
 const NO_WATCH: &[u8] = &[0];
@@ -93,7 +93,7 @@ impl Client {
         self.0.write_all(&sized(packet)).ok()?;
         let (mut bytes, mut chunk) = (Vec::new(), [0; 4096]);
         loop {
-            let length = self.0.read(&mut chunk).ok().filter(|length| *length > 0)?;
+            let length = uninterrupted(|| self.0.read(&mut chunk)).ok().filter(|length| *length > 0)?;
             bytes.extend(&chunk[..length]);
             if let Some(packet) = take(&mut bytes) {
                 return Some(packet);

@@ -110,8 +110,18 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
     for Event { action, result, time: _, instance: _, kind: _, cycle_step: _ } in all_events {
         texts.extend([action, result]);
     }
-    for Difference { place, name, row, actual, expected, is_count, is_message: _, storage: _, harm: _ } in
-        all_differences
+    for Difference {
+        place,
+        name,
+        row,
+        actual,
+        expected,
+        is_count,
+        is_link: _,
+        is_message: _,
+        storage: _,
+        harm: _,
+    } in all_differences
     {
         for value in [actual, expected] {
             if !*is_count {

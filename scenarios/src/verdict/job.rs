@@ -209,6 +209,8 @@ pub struct Difference {
     pub is_message: bool,
     /// Whether the two values are the numbers of such rows or calls.
     pub is_count: bool,
+    /// Whether the two values describe the records to which a masked value is linked.
+    pub is_link: bool,
     /// The value in this run.
     pub actual: String,
     /// The value in the serial run.

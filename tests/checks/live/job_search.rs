@@ -128,3 +128,13 @@ fn real_jobs_have_a_headline_that_names_what_happened() {
         assert_says(&sandbox.run(command, code).stdout, &expected);
     }
 }
+
+#[test]
+#[ignore = "needs MySQL and PyMySQL: .ci/full runs it"]
+fn real_jobs_on_mysql_read_from_the_snapshot_of_their_first_query() {
+    let sandbox = Sandbox::new("job-snapshot");
+    let flags = "--server mysql --schema schema.sql --schedule order:2";
+    let mut command = audit(&sandbox, "python3 cases.py transfer_from_snapshot", flags);
+    command.args(["--setup", "python3 cases.py second_account"]).current_dir(format!("{ROOT}/tests/jobs"));
+    assert_says(&sandbox.run(command, 1).stdout, &["A read it from the older snapshot"]);
+}

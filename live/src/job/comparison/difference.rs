@@ -54,6 +54,7 @@ pub(crate) fn differences(actual: &Rows, expected: &Rows) -> Vec<Difference> {
             row: describe(row.all_cells()),
             is_message: row.place.server.is_channel(),
             is_count: true,
+            is_link: false,
             actual: (actual + prepared).to_string(),
             expected: (expected + prepared).to_string(),
             // An extra row is doubled only if a serial run has one like it. A prepared row that is wrongly
@@ -111,6 +112,7 @@ pub(super) fn difference_in(
         row: describe(row.key.iter().filter(|_| server.is_database() && !row.cells.is_empty())),
         is_message: server.is_channel(),
         is_count: false,
+        is_link: false,
         actual,
         expected,
         harm,

@@ -268,6 +268,7 @@ impl Links {
             let Some(index) = expected.iter().position(|other| other.cell == own.cell) else { continue };
             let MaskedCell { slot, row } = &own.cell;
             differences.push(Difference {
+                is_link: true,
                 row: if slot.place.server.is_database() { describe(row.all_cells()) } else { String::new() },
                 ..difference_in(
                     row,

@@ -225,7 +225,7 @@ impl Evidence<'_> {
     }
 
     /// Detects a job that reads the damaged table or key before it takes its lock, if A was paused before
-    /// that lock.
+    /// that lock. A wrong link may come from a value that is too new, which no later read would mend.
     fn early_read(&self, differences: &[Difference]) -> Option<Mistake> {
         let takes_lock = |sent: &Exchange| self.profile.acquires.contains(sent) || sent.locks_rows();
         let acquire = self
@@ -239,6 +239,7 @@ impl Evidence<'_> {
             reads.flat_map(|read| read.text.split([' ', ',', '"', '`', ';', '(', ')'])).collect();
         differences
             .iter()
+            .filter(|difference| !difference.is_link)
             .map(|difference| difference.place.clone())
             .find(|place| words.contains(&place.as_str()))
             .map(Mistake::ReadBeforeLock)

@@ -149,12 +149,6 @@ fn a_result_says_what_it_rests_on() {
 }
 
 #[test]
-fn a_read_of_another_table_can_fix_the_snapshot() {
-    let audit = judged(&known_job("transfer_from_snapshot"), true, "order:2".parse().ok());
-    assert!(format!("{audit:?}").contains("A read it from the older snapshot"), "{audit:?}");
-}
-
-#[test]
 fn a_read_of_the_catalogue_does_not_shift_the_number_of_a_schedule() {
     let job = known_job("catalogue");
     let failing = |only| judged(&job, true, only).results[0].finding.as_ref().unwrap().schedule;

@@ -119,6 +119,10 @@ impl Search<'_> {
         }
         let revised = match &outcome {
             Outcome::Passed(..) => self.hidden_damage(experiment)?,
+            // A watermark that refers to the wrong item says less than the item that the next run then skips.
+            Outcome::Failed(finding) if finding.differences.iter().any(|difference| difference.is_link) => {
+                self.hidden_damage(experiment)?.filter(|drained| matches!(drained, Outcome::Failed(_)))
+            }
             Outcome::Failed(finding) if finding.harm != Harm::FailedCheck => match self
                 .finished_later(experiment)?
             {

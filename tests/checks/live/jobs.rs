@@ -190,7 +190,7 @@ fn real_jobs_race_again_after_one_run_of_each_instance() {
     let unrepeatable = ["--setup", setup, "--rival", "sh second-run.sh atomic 2"];
     assert_says(&report("sh second-run.sh atomic 1", &unrepeatable, 0), &["could not be prepared again"]);
     let once = "psql -qXc 'INSERT INTO wallets VALUES (7, 0)'";
-    assert_says(&report(&first, &["--rival", once], 0), &["Not every race of a second run"]);
+    assert_says(&report(&first, &["--rival", once], 0), &["were not raced after 2 runs"]);
 }
 
 #[test]

@@ -26,6 +26,7 @@
 //! - `execution` runs instances on the `servers`, which hold the data and the requests, and leaves a `record`
 //!   of each run.
 //! - `comparison` judges those records, and `explanation` words the result.
+//! - `cause` varies a failed run to find the responsible read, and the source lines of its requests.
 //! - `fix` repeats the search after a failure, with changes that are made from outside the job.
 //! - `guard` keeps the job from other servers throughout, and `operator` is the way to the user.
 //!
@@ -33,6 +34,7 @@
 //! and redacts everything that leaves it.
 
 mod attempt;
+mod cause;
 mod comparison;
 mod execution;
 mod explanation;
@@ -127,14 +129,15 @@ impl<'a> JobAuditor<'a> {
         let untested = JobAudit::untested(self.job, only);
         let deadline = self.job.budget.and_then(|budget| Instant::now().checked_add(budget));
         while self.guard.obstacle().is_none() {
-            let result = self.attempt(untested.clone(), operator, deadline);
+            let (result, is_final) = match self.attempt(untested.clone(), operator, deadline) {
+                Ok((audit, is_final)) => (Ok(audit), is_final),
+                Err(error) => (Err(error), false),
+            };
             let is_stopped = || operator.stop.load(Ordering::Relaxed);
             match (result, self.guard.questions().first()) {
-                // The verdict has been announced, and nothing in the search for a fix changes it.
-                (Ok(mut audit), _) if !audit.fixes.is_empty() => {
-                    if let Some((fix, obstacle)) = audit.fixes.last_mut().zip(self.guard.obstacle()) {
-                        fix.evidence += &format!(" {}", obstacle.problem);
-                    }
+                // Nothing in the runs that follow a failure changes it.
+                (Ok(mut audit), _) if is_final => {
+                    audit.notes.extend(self.guard.obstacle().map(|obstacle| obstacle.problem));
                     return Ok(audit);
                 }
                 // The loop ends, and the obstacle replaces the result.
@@ -154,13 +157,14 @@ impl<'a> JobAuditor<'a> {
         Ok(JobAudit { obstacle: self.guard.obstacle(), ..untested })
     }
 
-    /// Starts new servers, reaches a verdict on them, and after a failure tries fixes.
+    /// Starts new servers, reaches a verdict on them, and after a failure explains it and tries fixes. Also returns
+    /// whether it has gone on to those runs.
     fn attempt(
         &mut self,
         audit: JobAudit,
         operator: &Operator<'_>,
         deadline: Option<Instant>,
-    ) -> Result<JobAudit, Error> {
+    ) -> Result<(JobAudit, bool), Error> {
         let guard = &self.guard;
         let variants = &variants_of(self.job, audit.only);
         let mut testbed =
@@ -170,14 +174,17 @@ impl<'a> JobAuditor<'a> {
         let (mut audit, search_results) = attempt.judge(&audit)?;
         // Each further run could repeat an effect at an address that the user has not agreed to.
         let is_contained = guard.contacts().iter().all(|contact| contact.access != Access::Unchecked);
-        if is_contained && guard.obstacle().is_none() && guard.questions().is_empty() {
-            audit.fixes = attempt.try_fixes(&audit, search_results, |secrets| {
+        let may_run = is_contained && guard.obstacle().is_none() && guard.questions().is_empty();
+        let evidence = attempt.explain(&mut audit, &search_results, may_run);
+        if may_run {
+            audit.fixes = attempt.try_fixes(&audit, search_results, evidence, |secrets| {
                 let (mut verdict, mut secrets) = (audit.clone(), secrets.clone());
                 publish(&mut verdict, guard, &mut secrets);
                 (operator.announce)(&verdict, &secrets);
             });
         }
-        Ok(audit)
+        let is_final = may_run && audit.failure().is_some();
+        Ok((audit, is_final))
     }
 
     /// Redacts an error. It ends the audit without a report, so it also names the addresses that were

@@ -21,8 +21,7 @@ use std::{env, io, thread};
 
 pub use error::Error;
 pub(crate) use error::{Context, Result};
-use groups::Signal;
-pub(crate) use groups::kill_marked;
+pub(crate) use groups::{Signal, kill_marked};
 pub(crate) use tail::{Tail, printable};
 pub(crate) use watchdog::Directory;
 use watchdog::Watchdog;
@@ -78,6 +77,11 @@ impl Process {
         if let Some(watchdog) = &mut state.watchdog {
             watchdog.watch(&[state.child.id()]);
         }
+    }
+
+    /// Returns the IDs of the child and of its descendants.
+    pub(crate) fn members(&self) -> Vec<u32> {
+        groups::members_of(lock(&self.state).child.id())
     }
 
     pub(crate) fn is_paused(&self) -> bool {

@@ -3,8 +3,8 @@
 use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::audit::{Audit, Step};
 use fencepost_scenarios::internal::job::{
-    ConditionResult, Contact, Cycle, Difference, Event, Finding, Fix, Job, JobAudit, Mistake, Obstacle,
-    Preparation, Trigger,
+    ConditionResult, Contact, Cycle, Difference, Event, Finding, Fix, Job, JobAudit, Location, Mistake,
+    Obstacle, Preparation, StaleValue, Trigger,
 };
 
 use crate::wire::http::Parsed;
@@ -74,7 +74,8 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
     let (mut texts, mut all_differences) = (job_texts(job), Vec::new());
     let mut all_events = Vec::from_iter(trace);
     texts.extend([compared, excluded, masked, overwritten, notes].into_iter().flatten());
-    for Fix { change, sql, consequence, evidence, status: _ } in fixes {
+    for Fix { change, sql, locations, consequence, evidence, status: _ } in fixes {
+        texts.extend(locations.iter_mut().flat_map(location_texts));
         texts.extend([change, consequence, evidence].into_iter().chain(sql));
     }
     for Contact { address, host, sources, is_udp: _, endpoint: _, actor: _, access: _ } in contacts {
@@ -84,7 +85,8 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
         texts.extend([problem, advice].into_iter().chain(output));
         all_differences.extend(differences);
     }
-    for ConditionResult { explanation, finding, condition: _, status: _, schedules: _ } in results {
+    for ConditionResult { explanation, finding, condition: _, status: _, schedules: _, is_moot: _ } in results
+    {
         texts.push(explanation);
         if let Some(Finding {
             differences,
@@ -107,8 +109,27 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
             texts.extend(mistake.iter_mut().flat_map(mistake_texts));
         }
     }
-    for Event { action, result, time: _, instance: _, kind: _, cycle_step: _ } in all_events {
-        texts.extend([action, result]);
+    for event in all_events {
+        let Event {
+            action,
+            result,
+            stale_values,
+            location,
+            time: _,
+            instance: _,
+            kind: _,
+            cycle_step: _,
+            is_key: _,
+        } = event;
+        texts.extend([action, result].into_iter().chain(location.iter_mut().flat_map(location_texts)));
+        for StaleValue { name, actual, serial } in stale_values {
+            for value in [actual, serial] {
+                secrets.learn_field(name, value);
+                *value = secrets.redact_field(name, value);
+                texts.push(value);
+            }
+            texts.push(name);
+        }
     }
     for Difference {
         place,
@@ -133,6 +154,12 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
         texts.extend([place, name, row]);
     }
     secrets.redact_all(texts);
+}
+
+fn location_texts(
+    Location { file, short_file, function, source, line: _ }: &mut Location,
+) -> [&mut String; 4] {
+    [file, short_file, function, source]
 }
 
 fn job_texts(job: &mut Job) -> Vec<&mut String> {
@@ -160,6 +187,9 @@ fn mistake_texts(mistake: &mut Mistake) -> Vec<&mut String> {
         | Mistake::OneSidedLock(name)
         | Mistake::IgnoredRefusal(name)
         | Mistake::SharedLock(name)
+        | Mistake::LockWithoutTransaction(name)
+        | Mistake::LockOfNoRow(name)
+        | Mistake::EarlyInvalidation(name)
         | Mistake::OtherConnection(name)
         | Mistake::NoFence(name) => vec![name],
         Mistake::DifferentLocks(first, second) => vec![first, second],

@@ -7,12 +7,14 @@ pub(crate) mod http;
 pub(crate) mod mysql;
 pub(crate) mod postgres;
 pub(crate) mod redis;
+pub(crate) mod returned;
 pub(crate) mod sql;
 mod zookeeper;
 
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{Ipv4Addr, TcpStream};
+use std::sync::Arc;
 use std::time::Duration;
 
 use fencepost_scenarios::internal::shorten;
@@ -22,6 +24,7 @@ pub(crate) use etcd::Etcd;
 pub(crate) use mysql::Mysql;
 pub(crate) use postgres::Postgres;
 pub(crate) use redis::Redis;
+use returned::Returned;
 pub(crate) use zookeeper::ZooKeeper;
 
 /// The protocol and the state of one cluster.
@@ -94,6 +97,10 @@ pub(crate) trait Decoder: Send {
 pub(crate) trait Editor {
     /// Returns the messages that a chunk completes, with their SQL edited. It keeps back those of an unfinished request.
     fn edit(&mut self, chunk: &[u8], edit: &dyn Fn(&str) -> String) -> Vec<u8>;
+
+    /// Returns `true` once the client has announced that it leaves. That message is kept back, because the
+    /// session must last until the added statements have run.
+    fn has_quit(&self) -> bool;
 
     /// Returns the messages that run a statement between two of the client's requests.
     fn statement(&self, sql: &str) -> Vec<u8>;
@@ -175,12 +182,14 @@ pub(crate) struct Response {
     /// Whether the server ran nothing and expects the request in another form, as after `NOSCRIPT` or `MOVED`.
     pub(crate) is_preliminary: bool,
     pub(crate) summary: Summary,
+    /// The result of the last SQL statement in it that has one.
+    pub(crate) returned: Option<Arc<Returned>>,
 }
 
 impl Response {
     /// Returns a response of which only the text is known.
     fn plain(id: u64, text: String) -> Self {
-        Self { id, text, is_preliminary: false, summary: Summary::default() }
+        Self { id, text, is_preliminary: false, summary: Summary::default(), returned: None }
     }
 }
 

@@ -324,11 +324,13 @@ pub(crate) struct Problem {
     pub(crate) kind: String,
     pub(crate) message: String,
     pub(crate) details: Option<String>,
+    /// The source file and the line at which it lies.
+    pub(crate) line: Option<(String, usize)>,
 }
 
 impl Problem {
     pub(crate) fn new(kind: &str, message: impl Into<String>, details: Option<String>) -> Problem {
-        Problem { kind: kind.to_owned(), message: message.into(), details }
+        Problem { kind: kind.to_owned(), message: message.into(), details, line: None }
     }
 }
 

@@ -116,6 +116,15 @@ pub fn whole_annotations(Whole { report, designs, .. }: Whole<'_>) -> String {
     text
 }
 
+/// Returns the command that annotates one line of a file.
+pub(crate) fn line_annotation(level: &str, file: &str, line: usize, message: &str) -> String {
+    format!(
+        "::{level} file={},line={line},title=fencepost::{}\n",
+        escape_property(file),
+        escape_message(message)
+    )
+}
+
 fn escape_message(text: &str) -> String {
     escape::terminal(text, false).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }

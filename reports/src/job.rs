@@ -4,6 +4,7 @@ pub(crate) mod addresses;
 mod cause;
 mod fixes;
 mod json;
+mod key_steps;
 mod timeline;
 mod wording;
 
@@ -16,6 +17,7 @@ use quick_junit::SerializeError;
 
 use crate::audit::{CheckOutcome, one_line};
 use crate::document::{Block, CheckRow, Problem, TestStatus, TestSuite};
+use crate::github;
 use crate::numbers::counted;
 use crate::page::parts::{Headline, document};
 use crate::render;
@@ -24,7 +26,8 @@ use crate::story::wording::enumeration;
 use wording::Conclusion;
 
 const DIFFERENCES_SHOWN: usize = 6;
-const JUNIT_WIDTH: usize = 120;
+/// The width of preformatted text in a file.
+const FILE_WIDTH: usize = 120;
 
 /// An audit, and the command that ran it.
 pub struct JobCard<'a> {
@@ -37,15 +40,24 @@ pub struct JobCard<'a> {
 }
 
 impl JobCard<'_> {
-    /// Renders the conclusion, the run that shows it, and one line for each condition. `is_verbose` adds the runs
-    /// behind cautions, and the requests of a lone instance.
+    /// Renders the verdict, which is known before any fix is tried. A failure is followed by the steps that explain it,
+    /// and any other result by one line for each condition.
     pub fn text(&self, is_verbose: bool, width: usize, colour: bool) -> String {
-        render::terminal::render(&[self.opening(), self.body(is_verbose, Vec::new())].concat(), width, colour)
+        let rest = match self.failure() {
+            Some(finding) => self.explanation(finding, width),
+            None => self.body(is_verbose),
+        };
+        render::terminal::render(&[self.opening(), rest].concat(), width, colour)
     }
 
-    /// Renders the fixes, which follow that text. `is_verbose` adds a recipe, if one addresses the failure.
+    /// Renders the rest of a failure's report: the best fixes and the command that repeats it. `is_verbose` adds the
+    /// other fixes, the whole run and the conditions.
     pub fn fixes_text(&self, is_verbose: bool, width: usize, colour: bool) -> String {
-        let blocks = fixes::blocks(self.audit, is_verbose);
+        let mut blocks = fixes::blocks(self.audit, is_verbose);
+        if let Some(finding) = self.failure() {
+            blocks.push(self.rerun_section(finding));
+            blocks.extend(if is_verbose { self.details(Some(finding), true) } else { self.brief_ending() });
+        }
         if blocks.is_empty() {
             String::new()
         } else {
@@ -53,12 +65,39 @@ impl JobCard<'_> {
         }
     }
 
+    /// Renders an annotation for GitHub Actions at each numbered line of a failure. `path_of` returns the path of a
+    /// file within the repository, or `None` if it is outside.
+    pub fn annotations(&self, path_of: impl Fn(&str) -> Option<String>) -> String {
+        let Some(finding) = self.failure() else { return String::new() };
+        let best =
+            fixes::listed(self.audit).into_iter().next().map(|fix| fixes::summary(&fix)).unwrap_or_default();
+        let mut lines = Vec::new();
+        let mut text = String::new();
+        // A line that has the stale read says most, and gets the error.
+        let mut events: Vec<_> = finding.events.iter().filter(|event| event.is_key).collect();
+        events.sort_by_key(|event| (event.stale_values.is_empty(), event.cycle_step.is_none()));
+        for location in events
+            .into_iter()
+            .filter(|event| event.cycle_step.is_some() || finding.cycle.is_none())
+            .flat_map(|event| &event.location)
+        {
+            let Some(path) = path_of(&location.file).filter(|_| !lines.contains(&location)) else { continue };
+            let steps = key_steps::key_steps(&finding.events, FILE_WIDTH);
+            let (level, message) = match lines.is_empty() {
+                true => ("error", format!("{}\n\n{steps}\n{best}", Conclusion::of(self.audit).text())),
+                false => {
+                    ("notice", format!("This line takes part in the race. {}", wording::headline(finding)))
+                }
+            };
+            text += &github::line_annotation(level, &path, location.line, &message);
+            lines.push(location);
+        }
+        text
+    }
+
     /// Renders GitHub-flavoured Markdown.
     pub fn markdown(&self) -> String {
-        render::markdown::render(
-            &[self.opening(), self.body(true, fixes::blocks(self.audit, true))].concat(),
-            2,
-        )
+        render::markdown::render(&[self.opening(), self.whole()].concat(), 2)
     }
 
     /// Renders a self-contained HTML page.
@@ -74,7 +113,7 @@ impl JobCard<'_> {
             answer: conclusion.answer,
             notes: Vec::new(),
         };
-        document(self.title(), headline, &self.body(true, fixes::blocks(self.audit, true)))
+        document(self.title(), headline, &self.whole())
     }
 
     /// Renders JUnit XML, with one test case for each condition.
@@ -88,12 +127,19 @@ impl JobCard<'_> {
             let (outcome, summary) = (self.outcome(result), wording::summary(result));
             let status = match (audit.exit_of(result), &result.finding) {
                 (Exit::Safety, Some(finding)) => {
-                    let details = render::terminal::render(
-                        &[self.finding(finding), fixes::blocks(audit, false)].concat(),
-                        JUNIT_WIDTH,
-                        false,
-                    );
-                    TestStatus::Failed(Problem::new("safety", summary, Some(details)))
+                    let blocks = [
+                        self.explanation(finding, FILE_WIDTH),
+                        fixes::blocks(audit, false),
+                        vec![self.rerun_section(finding)],
+                        self.run(finding),
+                    ];
+                    let details = render::terminal::render(&blocks.concat(), FILE_WIDTH, false);
+                    let mut located = finding.events.iter().filter(|event| event.location.is_some());
+                    let first =
+                        located.clone().find(|event| !event.stale_values.is_empty()).or(located.next());
+                    let line =
+                        first.and_then(|event| event.location.as_ref()).map(|at| (at.file.clone(), at.line));
+                    TestStatus::Failed(Problem { line, ..Problem::new("safety", summary, Some(details)) })
                 }
                 (Exit::Inconclusive, _) => TestStatus::error("inconclusive", &summary),
                 _ if outcome == CheckOutcome::Passed => TestStatus::PASSED,
@@ -149,7 +195,50 @@ impl JobCard<'_> {
         blocks
     }
 
-    fn body(&self, is_verbose: bool, fixes: Vec<Block>) -> Vec<Block> {
+    /// Returns the finding that makes the audit exit with 1.
+    fn failure(&self) -> Option<&Finding> {
+        self.audit.failure().filter(|_| self.audit.obstacle.is_none())?.finding.as_ref()
+    }
+
+    /// Returns all that follows the opening, for a file.
+    fn whole(&self) -> Vec<Block> {
+        let fixes = fixes::blocks(self.audit, true);
+        match self.failure() {
+            Some(finding) => [
+                self.explanation(finding, FILE_WIDTH),
+                fixes,
+                vec![self.rerun_section(finding)],
+                self.details(Some(finding), true),
+            ]
+            .concat(),
+            None => [self.body(true), fixes].concat(),
+        }
+    }
+
+    /// Returns the steps that explain a failure, or else its whole timeline.
+    fn explanation(&self, finding: &Finding, width: usize) -> Vec<Block> {
+        let key_steps = key_steps::key_steps(&finding.events, width.saturating_sub(2));
+        let steps = if key_steps.is_empty() {
+            steps(&finding.events)
+        } else {
+            Block::code("text", key_steps.trim_end())
+        };
+        vec![Block::section("What happened", vec![Block::text(self.cast(finding)), steps])]
+    }
+
+    fn brief_ending(&self) -> Vec<Block> {
+        let hidden = fixes::hidden_count(self.audit);
+        let fixes = if hidden > 0 { ", the other fixes" } else { "" };
+        let hint = Block::Note(format!("Add --verbose for the whole run{fixes} and each condition."));
+        self.notes().chain([hint]).collect()
+    }
+
+    fn notes(&self) -> impl Iterator<Item = Block> {
+        self.audit.notes.iter().map(|note| Block::led("Note:", one_line(note)))
+    }
+
+    /// Returns what follows the opening of an audit that has no failure.
+    fn body(&self, is_verbose: bool) -> Vec<Block> {
         let audit = self.audit;
         if let Some(obstacle) = &audit.obstacle {
             let differences = differences(&obstacle.differences, "in the first run");
@@ -162,12 +251,28 @@ impl JobCard<'_> {
             ];
             return sections.into_iter().flatten().collect();
         }
-        let decisive = wording::decisive(audit);
-        let mut blocks =
-            Vec::from_iter(decisive.iter().flat_map(|it| &it.finding).flat_map(|it| self.finding(it)));
-        blocks.extend(fixes);
-        blocks.extend([Block::Gap, self.conditions(), Block::Gap, Block::text(wording::coverage(audit))]);
-        blocks.extend(audit.notes.iter().map(|it| Block::led("Note:", one_line(it))));
+        let doubt = wording::decisive(audit).and_then(|result| result.finding.as_ref());
+        self.details(doubt, is_verbose)
+    }
+
+    /// Returns the run that has decided the audit, if there is one, and the conditions. `is_verbose` adds the runs
+    /// behind cautions, and the requests of a lone instance.
+    fn details(&self, finding: Option<&Finding>, is_verbose: bool) -> Vec<Block> {
+        let (audit, decisive) = (self.audit, wording::decisive(self.audit));
+        let mut blocks = finding.map(|finding| self.run(finding)).unwrap_or_default();
+        blocks
+            .extend(finding.filter(|_| self.failure().is_none()).map(|finding| self.rerun_section(finding)));
+        blocks.extend([Block::Gap, self.conditions()]);
+        let moot: Vec<_> = audit
+            .results
+            .iter()
+            .filter(|result| result.is_moot)
+            .map(|result| result.condition.name().to_owned())
+            .collect();
+        blocks.extend((!moot.is_empty()).then(|| {
+            Block::text(format!("Not tested, since a weaker one breaks the job: {}.", enumeration(&moot)))
+        }));
+        blocks.extend([Block::Gap, Block::text(wording::coverage(audit))].into_iter().chain(self.notes()));
         let others = audit
             .results
             .iter()
@@ -187,7 +292,13 @@ impl JobCard<'_> {
             blocks.push(Block::details(
                 title,
                 "",
-                cause.map(Block::text).into_iter().chain(advice).chain(self.finding(finding)).collect(),
+                cause
+                    .map(Block::text)
+                    .into_iter()
+                    .chain(advice)
+                    .chain(self.run(finding))
+                    .chain([self.rerun_section(finding)])
+                    .collect(),
             ));
         }
         blocks.extend(
@@ -208,7 +319,8 @@ impl JobCard<'_> {
         let is_caution = |it: &&ConditionResult| {
             it.condition.is_caution() && !self.audit.job.required.contains(&it.condition)
         };
-        let (cautions, decisive): (Vec<_>, Vec<_>) = self.audit.results.iter().partition(is_caution);
+        let (cautions, decisive): (Vec<_>, Vec<_>) =
+            self.audit.results.iter().filter(|result| !result.is_moot).partition(is_caution);
         let groups = [
             ("Conditions, from the weakest (a failure exits with 1)", decisive),
             ("Cautions (exit 0 without --require)", cautions),
@@ -226,8 +338,8 @@ impl JobCard<'_> {
         format!("{} --schedule {}", self.command, finding.schedule)
     }
 
-    /// Returns the story of a run, its differences, and the command that repeats it.
-    fn finding(&self, finding: &Finding) -> Vec<Block> {
+    /// Returns the sentences that say who A and B are, and from which data they start.
+    fn cast(&self, finding: &Finding) -> String {
         let cast = match (self.audit.job.has_rival(), finding.schedule.is_swapped) {
             (false, _) => "A and B are two instances of the job.",
             (true, false) => "A is the job, and B the rival.",
@@ -252,18 +364,23 @@ impl JobCard<'_> {
             finding.schedule.is_later_run.then_some("Both find the data of an earlier run of B."),
             finding.skips_time.then_some("The audit skips the time of the pause."),
         ];
+        Vec::from_iter(remarks.into_iter().flatten()).join(" ")
+    }
+
+    /// Returns the timeline of a run, and its differences.
+    fn run(&self, finding: &Finding) -> Vec<Block> {
         let story = vec![
-            Block::text(Vec::from_iter(remarks.into_iter().flatten()).join(" ")),
+            Block::text(self.cast(finding)),
             Block::Figure(timeline::draw(&finding.events)),
             steps(&finding.events),
         ];
-        let mut blocks = vec![Block::section("What happened", story)];
+        let mut blocks = vec![Block::section("The whole run", story)];
         if !finding.differences.is_empty() {
             let mut list = vec![differences(&finding.differences, "in a serial run")];
             // A job that reads its own log makes it look like data.
             let may_be_log = |difference: &Difference| {
                 difference.is_stored()
-                    && finding.cycle.as_ref().is_none_or(|cycle| cycle.data != difference.place)
+                    && finding.cycle.is_none()
                     && difference.is_count
                     && finding.harm <= Harm::Different
                     && self.audit.job.selected.is_empty()
@@ -273,6 +390,10 @@ impl JobCard<'_> {
             }));
             blocks.push(Block::section("What differs", list));
         }
+        blocks
+    }
+
+    fn rerun_section(&self, finding: &Finding) -> Block {
         let mut rerun = vec![Block::Command(self.rerun(finding))];
         rerun.extend((!self.variables.is_empty()).then(|| {
             Block::Note(format!(
@@ -280,8 +401,7 @@ impl JobCard<'_> {
                 enumeration(self.variables)
             ))
         }));
-        blocks.push(Block::section("To run this schedule again", rerun));
-        blocks
+        Block::section("To run this schedule again", rerun)
     }
 }
 
@@ -307,8 +427,9 @@ fn steps(events: &[Event]) -> Block {
             EventKind::Release => "; releases the lock",
             _ => "",
         };
-        let (time, result) =
-            (format!("{:.3} s", it.time.as_secs_f64()), format!("{}{meaning}", one_line(&it.result)));
+        let values = Vec::from_iter(it.stale_values.iter().map(key_steps::stale_value)).join(", ");
+        let result = if values.is_empty() { one_line(&it.result) } else { values };
+        let (time, result) = (format!("{:.3} s", it.time.as_secs_f64()), format!("{result}{meaning}"));
         [time, actor(it).to_owned(), action(it), result]
     };
     Block::Steps(events.iter().map(cells).collect())

@@ -39,7 +39,8 @@ pub mod job {
     pub use crate::verdict::contact::{Access, Actor, Contact};
     pub use crate::verdict::fix::{Anomaly, Cycle, Fix, FixStatus};
     pub use crate::verdict::job::{
-        ConditionResult, Difference, Event, EventKind, Finding, Harm, JobAudit, Mistake, Obstacle, Variety,
+        ConditionResult, Difference, Event, EventKind, Finding, Harm, JobAudit, Location, Mistake, Obstacle,
+        StaleValue, Variety,
     };
 }
 

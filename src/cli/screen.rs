@@ -97,6 +97,11 @@ impl Screen {
         secrets
     }
 
+    /// Prints commands for GitHub Actions. It reads them from stderr too, which leaves stdout to a document.
+    pub(super) fn annotate(&self, commands: &str) {
+        let _ = io::stderr().write_all(commands.as_bytes());
+    }
+
     /// Prints a warning to stderr, even if `--quiet` is set.
     pub(super) fn warn(&self, message: &str) {
         let text = wrapped(&format!("warning: {message}"), self.width, "", "  ");

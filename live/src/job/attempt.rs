@@ -1,4 +1,4 @@
-//! Conducts one audit on one set of servers: first the verdict, and then the search for a fix.
+//! Conducts one audit on one set of servers: first the verdict, then its cause, and then a fix.
 //!
 //! `JobAuditor` starts the servers and calls [`Attempt::judge`], which prepares the data and runs the search
 //! for each variant of the job. It also handles a driver that cannot talk to the proxies. One that requires
@@ -8,7 +8,9 @@
 use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::internal::job::{ConditionResult, Fix, JobAudit, Obstacle};
 
+use super::cause::investigate;
 use super::execution::testbed::Testbed;
+use super::explanation::Evidence;
 use super::fix::FixSearch;
 use super::fix::candidates::candidates_for;
 use super::record::exchange::Server;
@@ -119,6 +121,23 @@ impl Attempt<'_> {
         Ok(search_results)
     }
 
+    /// Rewrites the explanation of the audit's failure, with further runs if it `may_run` those.
+    pub(crate) fn explain(
+        &mut self,
+        audit: &mut JobAudit,
+        search_results: &[SearchResult],
+        may_run: bool,
+    ) -> Evidence {
+        let condition = audit.failure().map(|failure| failure.condition);
+        let failure = audit.results.iter_mut().find(|result| Some(result.condition) == condition);
+        match (failure.and_then(|failure| failure.finding.as_mut()), search_results.last()) {
+            (Some(finding), Some(search_result)) => {
+                investigate(&mut self.testbed, finding, search_result, may_run)
+            }
+            _ => Evidence::default(),
+        }
+    }
+
     /// Tries fixes for the audit's failure, and returns them with their results.
     ///
     /// That takes many more runs, so it first calls `announce` to show the verdict, unless there is nothing
@@ -127,6 +146,7 @@ impl Attempt<'_> {
         &mut self,
         audit: &JobAudit,
         search_results: Vec<SearchResult>,
+        evidence: Evidence,
         announce: impl FnOnce(&Secrets),
     ) -> Vec<Fix> {
         let failure = audit.failure().filter(|_| !audit.job.skips_fixes && audit.only.is_none());
@@ -135,12 +155,14 @@ impl Attempt<'_> {
         else {
             return Vec::new();
         };
-        let candidates = candidates_for(finding, search_result);
-        if !candidates.is_empty() {
-            announce(self.testbed.secrets);
+        let candidates = candidates_for(&audit.job, finding, search_result, evidence);
+        if candidates.is_empty() {
+            return Vec::new();
         }
+        announce(self.testbed.secrets);
         let Attempt { testbed, variants } = self;
-        FixSearch { testbed, variants, search_results, condition: *condition }.run(&audit.job, candidates)
+        FixSearch { testbed, variants, job: &audit.job, condition: *condition, finding }
+            .run(search_results, candidates)
     }
 }
 

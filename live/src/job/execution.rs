@@ -26,6 +26,7 @@
 //!   tell that a worker has finished.
 //! - `instance` starts a process, `client` sends a request to a service, `placeholder` fills in that request,
 //!   and `check` runs the user's checks.
+//! - `stacks` takes the stacks of a process at a held request, in the runs that explain a failure.
 
 mod check;
 pub(crate) mod client;
@@ -35,6 +36,7 @@ pub(crate) mod parallel;
 pub(crate) mod placeholder;
 mod run;
 pub(crate) mod serial;
+mod stacks;
 pub(crate) mod testbed;
 mod trial;
 mod watch;

@@ -22,13 +22,18 @@
 //! 3. `mistake` names the cause in the code. Here the job takes no lock.
 //! 4. `timeline` lists the steps of the run, with those numbers.
 //!
-//! `tally` then sums up the outcomes of a condition's schedules. `wording` explains an inconclusive trial,
+//! For the failure that decides the audit, `cause` then adds [`Evidence`] from further runs, and the finding is
+//! written again: `staleness` compares the answers of its reads, and `source` finds the lines that sent them.
+//!
+//! `tally` sums up the outcomes of a condition's schedules. `wording` explains an inconclusive trial,
 //! `untested` a condition without trials, and `coverage` what the audit has compared.
 
 pub(crate) mod access;
 pub(crate) mod coverage;
 pub(crate) mod cycle;
 pub(crate) mod mistake;
+pub(crate) mod source;
+pub(crate) mod staleness;
 pub(crate) mod tally;
 pub(crate) mod timeline;
 pub(crate) mod untested;
@@ -36,10 +41,14 @@ pub(crate) mod wording;
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::internal::job::{Anomaly, Difference, Finding, Harm, Mistake, Schedule, Setting};
+use fencepost_scenarios::internal::job::{
+    Anomaly, Cycle, Difference, Finding, Harm, Mistake, Schedule, Setting,
+};
 
-use self::cycle::History;
-use self::mistake::find_mistake;
+use self::cycle::description::Highlights;
+use self::cycle::{Basis, History, Race};
+use self::mistake::{find_mistake, ineffective_lock};
+use self::source::Locations;
 use self::tally::Outcome;
 use self::timeline::timeline_of;
 use self::wording::{explain_ambiguity, flags_for};
@@ -48,9 +57,20 @@ use super::comparison::hold::Hold;
 use super::comparison::participation::{write_attempts, writes};
 use super::comparison::profile::Profile;
 use super::comparison::verdict::{Ambiguity, Verdict};
+use super::record::exchange::Exchange;
 use super::record::state::{Place, Row};
 use super::record::{A, B, Fault, Participant, Record, Trial};
 use super::runner::Experiment;
+
+/// The most requests with the text of the responsible read whose lines are sought.
+const SENDERS_MAX: usize = 4;
+
+/// The results of the runs that follow a verdict.
+#[derive(Default)]
+pub(crate) struct Evidence {
+    pub(crate) basis: Basis,
+    pub(crate) locations: Locations,
+}
 
 /// Returns the outcome of a trial, given its verdict. A failure has a full finding, and an inconclusive
 /// result has the reason and an uncertain finding.
@@ -60,17 +80,10 @@ pub(crate) fn outcome_of(
     profile: &Profile,
     experiment: &Experiment,
 ) -> Outcome {
-    let (schedule, expiry) = (experiment.schedule, experiment.expiry.as_ref());
+    let schedule = experiment.schedule;
     let Trial { record, notes } = &trial;
     let finding = |differences: Vec<Difference>| {
-        let mistake = find_mistake(record, profile, schedule, expiry, &differences);
-        let plain = plain_finding(record, profile, schedule, &differences);
-        // The cycle can show that an update was lost where the value alone does not, as with a text.
-        let is_lost_update = plain.cycle.as_ref().is_some_and(|cycle| cycle.anomaly == Anomaly::LostUpdate);
-        let harm = plain.differences.first().map_or(Harm::Different, |first| {
-            if is_lost_update && first.is_stored() { Harm::Lost } else { first.harm }
-        });
-        Finding { harm, mistake, is_certain: true, ..plain }
+        finding_of(record, profile, experiment, &differences, &Evidence::default())
     };
     let failed = |finding: Finding| Outcome::Failed(Box::new(finding));
     match verdict {
@@ -167,7 +180,7 @@ fn stuck_lock<'p>(record: &Record, profile: &'p Profile, schedule: Schedule) -> 
 
 /// Returns a finding that names no anomaly, because its run may be correct.
 pub(crate) fn as_uncertain(mut finding: Finding, mistake: Option<Mistake>) -> Finding {
-    finding.events.iter_mut().for_each(|event| event.cycle_step = None);
+    finding.events.iter_mut().for_each(|event| (event.cycle_step, event.is_key) = (None, false));
     Finding { mistake, cycle: None, is_certain: false, ..finding }
 }
 
@@ -190,32 +203,122 @@ pub(crate) fn explain_crash(
             .as_ref()
             .map_or(format!("{actor} {ending}."), |text| format!("{actor} responds with \"{text}\".")),
     };
-    Finding { message, ..plain_finding(record, profile, schedule, &[]) }
+    let finding = finding_of(record, profile, &Experiment::new(schedule, None), &[], &Evidence::default());
+    Finding { message, harm: Harm::Error, mistake: None, is_certain: false, ..finding }
 }
 
-/// Returns a finding with the cycle, the ranked differences and the timeline. The caller fills in the harm,
-/// the message, the mistake and the certainty.
-fn plain_finding(
+/// Writes the explanation of a finding again, from the evidence of further runs. Its damage stays as it is.
+pub(crate) fn explain_again(
+    finding: &mut Finding,
     record: &Record,
     profile: &Profile,
-    schedule: Schedule,
+    experiment: &Experiment,
+    evidence: &Evidence,
+) {
+    let Finding { harm, differences, events, cycle, mistake, .. } =
+        finding_of(record, profile, experiment, &finding.differences, evidence);
+    // These kinds of damage do not come from the differences.
+    if ![Harm::Stuck, Harm::FailedCheck, Harm::Error].contains(&finding.harm) {
+        finding.harm = harm;
+    }
+    finding.mistake = mistake.filter(|_| finding.is_certain);
+    (finding.differences, finding.events, finding.cycle) = (differences, events, cycle);
+}
+
+/// Returns the indices of the requests whose lines the explanation or a fix names.
+pub(crate) fn essential_requests(
+    record: &Record,
+    profile: &Profile,
+    experiment: &Experiment,
     differences: &[Difference],
+    evidence: &Evidence,
+) -> BTreeSet<usize> {
+    let history = History::of(record, profile, differences, &evidence.basis);
+    let Story { race, mut key, .. } = Story::of(&history, profile, experiment, differences);
+    if let Some(Race { read, .. }) = race {
+        let start = history.transaction_start(read);
+        let is_alike = |sent: &Exchange| {
+            sent.instance == read.sent.instance && sent.id.fingerprint == read.sent.id.fingerprint
+        };
+        let indexed = || record.exchanges.iter().enumerate();
+        key.extend(indexed().filter(|(_, sent)| is_alike(sent)).take(SENDERS_MAX).map(|(index, _)| index));
+        key.extend(indexed().find(|(_, sent)| std::ptr::eq(*sent, start)).map(|(index, _)| index));
+    }
+    key
+}
+
+/// The parts of an explanation.
+struct Story<'h> {
+    race: Option<Race<'h>>,
+    cycle: Option<Cycle>,
+    mistake: Option<Mistake>,
+    /// The differences, with the one that heads the report first.
+    differences: Vec<Difference>,
+    highlights: Highlights,
+    /// The indices of the few requests that the short report shows.
+    key: BTreeSet<usize>,
+}
+
+impl<'h> Story<'h> {
+    fn of(
+        history: &'h History<'h>,
+        profile: &Profile,
+        experiment: &Experiment,
+        differences: &[Difference],
+    ) -> Story<'h> {
+        let Experiment { schedule, expiry, .. } = experiment;
+        // After a kill or a lost response, the instances run one after the other, so there is no race to tell.
+        let race = history.race().filter(|_| !schedule.condition.is_caution());
+        let mistake = find_mistake(history, race, profile, *schedule, expiry.as_ref(), differences);
+        let differences = history.ranked_differences(race);
+        let (cycle, steps) = race.map(|race| history.describe(race)).unzip();
+        let causes = differences.first().map(|first| history.causes_of(first)).unwrap_or_default();
+
+        let mut key: BTreeSet<usize> = steps.as_ref().unwrap_or(&causes).keys().copied().collect();
+        // The locks between those requests matter only if the mistake is in them.
+        let concerns_lock = !matches!(
+            mistake,
+            None | Some(Mistake::NoLock | Mistake::IgnoredRowCount | Mistake::NoIdempotencyKey)
+        );
+        if let Some((first, last)) = key.first().copied().zip(key.last().copied()).filter(|_| concerns_lock) {
+            let mut shown = BTreeSet::new();
+            // An instance that polls for the lock is shown once with each answer.
+            let is_new_lock = |index: &usize| {
+                let sent = &history.record.exchanges[*index];
+                (profile.acquires.contains(sent) || profile.releases.contains(sent))
+                    && shown.insert((sent.instance, &sent.id.fingerprint, sent.summary.answer))
+            };
+            key.extend((first..last).filter(is_new_lock));
+        }
+        key.extend(race.and_then(|race| ineffective_lock(history, race)).map(|lock| lock.index));
+        let highlights = causes.into_iter().chain(steps.into_iter().flatten()).collect();
+        Story { race, cycle, mistake, differences, highlights, key }
+    }
+}
+
+/// Returns the finding for some differences that are certainly damage.
+fn finding_of(
+    record: &Record,
+    profile: &Profile,
+    experiment: &Experiment,
+    differences: &[Difference],
+    evidence: &Evidence,
 ) -> Finding {
-    let history = History::of(record, profile, differences);
-    // After a kill or a lost response, the instances run one after the other, so there is no race to tell.
-    let race = history.race().filter(|_| !schedule.condition.is_caution());
-    let differences = history.ranked_differences(race);
-    let (cycle, steps) = race.map(|race| history.describe(race)).unzip();
-    let causes = differences.first().map(|first| history.causes_of(first));
+    let history = History::of(record, profile, differences, &evidence.basis);
+    let Story { cycle, mistake, differences, highlights, key, .. } =
+        Story::of(&history, profile, experiment, differences);
+    // The cycle can show that an update was lost where the value alone does not, as with a text.
+    let is_lost_update = cycle.as_ref().is_some_and(|cycle| cycle.anomaly == Anomaly::LostUpdate);
+    let harm = |first: &Difference| if is_lost_update && first.is_stored() { Harm::Lost } else { first.harm };
     Finding {
-        schedule,
-        harm: Harm::Error,
+        schedule: experiment.schedule,
+        harm: differences.first().map_or(Harm::Different, harm),
         differences,
         cycle,
         message: String::new(),
-        events: timeline_of(record, profile, &causes.into_iter().chain(steps).flatten().collect()),
-        mistake: None,
-        is_certain: false,
+        events: timeline_of(record, profile, &highlights, &key, evidence),
+        mistake,
+        is_certain: true,
         skips_time: record.faults.iter().any(|timed| matches!(timed.fault, Fault::Expiry(_))),
     }
 }

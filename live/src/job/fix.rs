@@ -15,203 +15,229 @@
 //! Status      Works
 //! ```
 //!
-//! A fix is `Partial` if the failed condition passes but another one fails. It `Fails` if the job still fails
-//! or behaves differently without a race, and is `Untested` if there is no verdict with it.
+//! A fix that passes is also tried with a `second_item` of work, and on the data of later runs. It is `Partial` if
+//! the reported race is gone but another failure remains, and `Conditional` if it rests on something that the audit
+//! cannot test. It `Fails` if the race remains or the job behaves differently without one, and is `Untested` if
+//! there is no verdict with it.
 
+mod assessment;
 pub(crate) mod candidates;
 mod constraint;
+mod second_item;
+mod section;
 
-use std::time::{Duration, Instant};
+use fencepost_scenarios::internal::job::{Condition, Finding, Fix, FixStatus, Job, JobAudit};
 
-use fencepost_scenarios::Exit;
-use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{Condition, Fix, FixStatus, Job, JobAudit};
-
+use self::assessment::Assessment;
 use self::candidates::Candidate;
+use self::second_item::{SecondItem, find_second_item};
 use super::execution::testbed::Testbed;
 use super::record::patch::Patch;
 use super::record::serial::{Order, SerialRun};
+use super::repetition::{EarlySeries, audit_later_runs};
 use super::search::{Scope, SearchResult};
 use super::servers::relay::Relays;
-use super::variants::{Variant, audit_variants, search_on};
+use super::variants::{Variant, audit_variants, effective, search_on};
 use crate::Error;
-
-/// The time into the search after which no alternative to a working fix is started. Each takes about as long
-/// as an audit that passes, and the user already has a fix.
-const ALTERNATIVES_WITHIN: Duration = Duration::from_secs(15);
 
 /// An audit that has failed, and the means to repeat it.
 pub(crate) struct FixSearch<'s, 'a> {
     pub(crate) testbed: &'s mut Testbed<'a>,
     pub(crate) variants: &'a [Variant],
-    /// The results without any fix, in the order of `variants`. Each fix is compared with their serial runs.
-    pub(crate) search_results: Vec<SearchResult>,
-    /// The condition under which the job has failed.
+    /// The user's job.
+    pub(crate) job: &'s Job,
+    /// The condition under which it has failed.
     pub(crate) condition: Condition,
+    pub(crate) finding: &'s Finding,
 }
 
-/// The outcome of testing one fix.
-struct Assessment {
-    status: FixStatus,
-    /// The sentences with which the report supports the status.
-    evidence: String,
-    /// Whether the loser of a race fails with an error.
-    has_errors: bool,
+/// The results without any fix, in the order of the variants. Each fix is compared with their serial runs.
+struct Baseline {
+    on_failing_data: Vec<SearchResult>,
+    second_item: SecondItem,
+    with_second_item: Vec<SearchResult>,
 }
 
-fn assessed(status: FixStatus, evidence: &str) -> Assessment {
-    Assessment { status, evidence: evidence.to_owned(), has_errors: false }
-}
-
-impl FixSearch<'_, '_> {
-    /// Tries the candidates in order, and returns the fixes to report, with the fallbacks last. An error or a
-    /// signal only leaves some of them untested.
-    pub(crate) fn run(&mut self, job: &Job, candidates: Vec<Candidate>) -> Vec<Fix> {
-        if !candidates.is_empty() {
-            self.calibrate_other_variants(job);
-        }
-        let started = Instant::now();
-        let mut fixes: Vec<Fix> = Vec::new();
-        let mut fallbacks = Vec::new();
-        let count = candidates.len();
-        for (candidate, number) in candidates.into_iter().zip(1..) {
-            let is_solved = fixes.iter().any(|fix| fix.status == FixStatus::Works);
-            if is_solved && (started.elapsed() > ALTERNATIVES_WITHIN || self.testbed.is_stopped()) {
+impl<'a> FixSearch<'_, 'a> {
+    /// Tries the candidates in order, up to the first that needs nothing more from the user. `search_results` are
+    /// those of the audit. An error or a signal only leaves some fixes untested.
+    pub(crate) fn run(&mut self, search_results: Vec<SearchResult>, candidates: Vec<Candidate>) -> Vec<Fix> {
+        (self.testbed.operator.stage)("preparing to try fixes");
+        let (baseline, count) = (self.baseline(search_results), candidates.len());
+        let (mut fixes, mut needs_only_key) = (Vec::new(), false);
+        for (Candidate { fix, patch, is_conditional }, number) in candidates.into_iter().zip(1..) {
+            let is_key = matches!(patch, Patch::IdempotencyKey);
+            if needs_only_key && !is_key {
+                continue;
+            }
+            let assessment =
+                self.attempt(&patch, &baseline, &format!("trying fix {number} of up to {count}"));
+            let Assessment { status, evidence, has_errors, repeats_only } =
+                assessment.unwrap_or_else(Assessment::of_error);
+            fixes.push(match status {
+                // The right key may be one that only the job's code can derive.
+                FixStatus::Fails if is_key => Fix {
+                    evidence: "A key that the audit derived from the body was not enough.".to_owned(),
+                    consequence: String::new(),
+                    ..fix
+                },
+                FixStatus::Works if is_conditional => Fix { status: FixStatus::Conditional, evidence, ..fix },
+                _ => Fix { status, evidence, ..fix },
+            });
+            // A constraint assumes something about the user's data, and a caller that fails needs more code.
+            let is_enough = !has_errors && !matches!(patch, Patch::Constraint { .. });
+            if is_enough && status == FixStatus::Works || self.testbed.is_stopped() {
                 break;
             }
-            let Assessment { status, evidence, has_errors } = self
-                .attempt(job, &candidate, &format!("trying fix {number} of up to {count}"))
-                .unwrap_or_else(|error| {
-                    let cause = error.to_string().lines().next().unwrap_or_default().to_owned();
-                    match error {
-                        Error::Interrupted => assessed(FixStatus::Untested, "The search was stopped."),
-                        _ => assessed(FixStatus::Untested, &format!("It could not be applied: {cause}.")),
-                    }
-                });
-            // A constraint assumes something about the user's data, and a caller that fails needs more code.
-            // Such a fix is only a fallback: it does not end the search, even if it works.
-            let is_fallback = has_errors || matches!(candidate.patch, Patch::Constraint { .. });
-            let fix = match (&candidate.patch, status) {
-                // The right key may be one that only the job's code can derive, so this fix stays untested.
-                (Patch::IdempotencyKey, FixStatus::Fails) => Fix {
-                    evidence: format!("The audit's own key was not enough. {evidence}"),
-                    ..candidate.fix
-                },
-                _ => Fix { status, evidence, ..candidate.fix },
-            };
-            if is_fallback { fallbacks.push(fix) } else { fixes.push(fix) }
+            needs_only_key |= is_enough && repeats_only;
         }
-        [fixes, fallbacks].concat()
+        fixes
     }
 
-    /// Records the serial runs of the variants that the audit has not reached.
-    ///
-    /// The audit stops at the first variant that fails, but a fix must keep the serial runs of each.
-    fn calibrate_other_variants(&mut self, job: &Job) {
-        let others = &self.variants[self.search_results.len()..];
+    /// Completes the runs without a fix. If some fail, there is nothing to compare with, and a fix stays untested.
+    fn baseline(&mut self, mut on_failing_data: Vec<SearchResult>) -> Baseline {
+        // The audit stops at the first variant that fails, but a fix must keep the serial runs of each.
+        let variants = effective(self.variants, self.testbed);
+        let failed = on_failing_data.len() - 1;
+        on_failing_data.extend(self.serial_runs_of(&variants[failed + 1..]).unwrap_or_default());
 
-        if self.testbed.has_distinct_instances() && !others.is_empty() {
-            let search_results =
-                audit_variants(self.testbed, others, &mut JobAudit::untested(job, None), |testbed, audit| {
-                    search_on(testbed, audit, Scope::SerialOnly, "running the job alone", &mut |_, _| {})
-                });
-            // If those runs fail, `attempt` has nothing to compare with, and reports a fix as untested.
-            self.search_results.extend(search_results.unwrap_or_default());
+        variants[0].select(self.testbed);
+        let differences = &self.finding.differences;
+        let second_item =
+            find_second_item(self.testbed, &on_failing_data[failed], &on_failing_data[0], differences);
+        let second_item = second_item.unwrap_or(SecondItem::Needless);
+        let with_second_item = self.with(&second_item, |search| search.serial_runs_of(variants));
+        Baseline {
+            on_failing_data,
+            second_item,
+            with_second_item: with_second_item.and_then(Result::ok).unwrap_or_default(),
         }
     }
 
-    /// Applies a candidate's patch, and repeats the conditions that decide the exit code.
-    fn attempt(
+    /// Calls `run` while the prepared data has a second item. Returns `None` if there is none.
+    fn with<T>(
         &mut self,
-        job: &Job,
-        Candidate { patch, has_key, .. }: &Candidate,
-        stage: &str,
-    ) -> Result<Assessment, Error> {
+        item: &SecondItem,
+        run: impl FnOnce(&mut Self) -> Result<T, Error>,
+    ) -> Option<Result<T, Error>> {
+        let SecondItem::Found(copy) = item else { return None };
+        let result = self.testbed.change_prepared_data(&copy.add).and_then(|()| run(self));
+        Some(self.testbed.change_prepared_data(&copy.remove).and(result))
+    }
+
+    /// Applies a patch, and audits the job on all the data for which a pass is claimed.
+    fn attempt(&mut self, patch: &Patch, baseline: &Baseline, stage: &str) -> Result<Assessment, Error> {
         if self.testbed.is_stopped() {
             return Err(Error::Interrupted);
         }
-        self.testbed.apply(patch, *has_key)?;
-        // The relay holds this lock on a connection of its own, and cannot move the job's writes there.
-        // Ending that session would not show what the real fix does.
-        let skipped_session = matches!(patch, Patch::SessionLock { .. }).then_some(Condition::Session);
-        // A job can give up only on a lock of its own, and each such wait takes seconds.
-        let has_lock = self
-            .search_results
-            .iter()
-            .flat_map(|search_result| &search_result.profile.traces)
-            .any(|trace| trace.locks().next().is_some());
-        let skipped_wait = (!has_lock && self.condition != Condition::Wait).then_some(Condition::Wait);
-        let scope = Scope::Fix { skipped: [skipped_session, skipped_wait], failed: self.condition };
-        let mut audit = JobAudit::untested(job, None);
+        self.testbed.apply(patch)?;
+        let (audit, search_results) = self.audit(&baseline.on_failing_data, stage, &[])?;
+        let mut assessment = self.assess(&audit, [&baseline.on_failing_data, &search_results], stage)?;
 
-        let search_results = audit_variants(self.testbed, self.variants, &mut audit, |testbed, audit| {
-            search_on(testbed, audit, scope, stage, &mut |_, _| {})
-        })?;
-        if let Some(message) = self.testbed.relays.as_ref().and_then(Relays::error) {
-            return Err(Error::Refused(message));
+        // The copy of a row may be one that a constraint rightly refuses.
+        if assessment.ends_race() && !matches!(patch, Patch::Constraint { .. }) {
+            let stage = &format!("{stage}, with a second item");
+            let on_list = self.with(&baseline.second_item, |search| {
+                let (audit, search_results) = search.audit(&baseline.on_failing_data, stage, &[])?;
+                search.assess(&audit, [&baseline.with_second_item, &search_results], stage)
+            });
+            assessment = assessment.with_second_item(&baseline.second_item, on_list.transpose()?);
         }
-        let changes_serial_runs = self
-            .search_results
-            .iter()
-            .zip(&search_results)
-            .any(|(before, after)| !before.has_serial_runs_of(after));
-        if changes_serial_runs {
-            return Ok(assessed(FixStatus::Fails, "It changes what the job does even without a race."));
+
+        // The user's next audit would go on to later runs. If the failure needed some, the fix is already at that limit.
+        let schedule = self.finding.schedule;
+        if assessment.status == FixStatus::Works
+            && schedule.earlier_runs == 0
+            && schedule.has_run == [false; 2]
+        {
+            let (mut audit, variants) = (audit, effective(self.variants, self.testbed));
+            let result =
+                audit_later_runs(self.testbed, variants, &search_results, EarlySeries::new(), &mut audit);
+            self.testbed.forget_earlier_runs().and(result)?;
+            assessment = assessment.after_later_runs(&audit);
         }
-        if search_results.len() > self.search_results.len() {
-            return Ok(assessed(
-                FixStatus::Untested,
-                "Equal requests could not be run without it, for comparison.",
-            ));
-        }
-        Ok(self.classify(&audit))
+        Ok(assessment)
     }
 
-    /// Turns the result of the audit with a fix into the status of that fix.
-    fn classify(&self, audit: &JobAudit) -> Assessment {
-        if let Some(obstacle) = &audit.obstacle {
-            return assessed(
-                FixStatus::Untested,
-                &format!("With it, the audit could not run. {}", obstacle.problem),
-            );
-        }
-        if let Some(failure) = audit.failure() {
-            let circumstance = failure.condition.circumstance();
-            let prevents_this_race = audit
-                .results
-                .iter()
-                .any(|result| result.condition == self.condition && result.status == Status::Passed);
-            return match prevents_this_race {
-                true => assessed(
-                    FixStatus::Partial,
-                    &format!("It prevents this race, but the job then fails {circumstance}."),
-                ),
-                false => assessed(FixStatus::Fails, &format!("The job still fails {circumstance}.")),
-            };
-        }
-        if audit.exit() != Exit::AsExpected {
-            let inconclusive =
-                audit.results.iter().find(|result| audit.exit_of(result) == Exit::Inconclusive);
-            let reason = inconclusive.map_or("", |result| &result.explanation);
-            return assessed(FixStatus::Untested, &format!("With it, the audit was inconclusive. {reason}"));
-        }
-        // The fix works. The evidence must still say if a caller fails with it, or if the condition that
-        // failed could not be tested again.
-        let (errors, others): (Vec<_>, Vec<_>) =
-            audit.results.iter().partition(|result| result.condition == Condition::Errors);
-        let schedules: u64 = others.iter().map(|result| result.schedules).sum();
-        let error = errors.iter().find_map(|result| result.finding.as_ref());
-        let remark =
-            error.map(|finding| format!(" The caller must handle an error: in a race, {}", finding.message));
-        let absent = others
+    /// Repeats the conditions that decide the exit code. If any names are `selected`, only that data is compared.
+    fn audit(
+        &mut self,
+        unpatched: &[SearchResult],
+        stage: &str,
+        selected: &[String],
+    ) -> Result<(JobAudit, Vec<SearchResult>), Error> {
+        // A job can give up only on a lock of its own, and each such wait takes seconds.
+        let has_lock = unpatched
             .iter()
-            .find(|result| result.condition == self.condition && result.status == Status::NotTested);
-        let caveat = absent.map(|result| {
-            format!(" The condition `{}` no longer arose. {}", self.condition.name(), result.explanation)
-        });
-        let remarks = caveat.into_iter().chain(remark).collect::<String>();
-        let evidence = format!("With it, the job passed every schedule ({schedules}).{remarks}");
-        Assessment { status: FixStatus::Works, evidence, has_errors: error.is_some() }
+            .flat_map(|result| &result.profile.traces)
+            .any(|trace| trace.locks().next().is_some());
+        let scope =
+            Scope::Fix { skips_wait: !has_lock && self.condition != Condition::Wait, failed: self.condition };
+        let mut audit = JobAudit::untested(self.job, None);
+        let search_results = audit_variants(self.testbed, self.variants, &mut audit, |testbed, audit| {
+            if !selected.is_empty() {
+                audit.job.selected = selected.to_vec();
+            }
+            search_on(testbed, audit, scope, stage, &mut |_, _| {})
+        })?;
+        match self.testbed.relays.as_ref().and_then(Relays::error) {
+            Some(message) => Err(Error::Refused(message)),
+            None => Ok((audit, search_results)),
+        }
+    }
+
+    /// Turns an audit with a fix into the status of that fix. It takes the search's results without and with it.
+    fn assess(
+        &mut self,
+        audit: &JobAudit,
+        [before, after]: [&[SearchResult]; 2],
+        stage: &str,
+    ) -> Result<Assessment, Error> {
+        if before.iter().zip(after).any(|(before, after)| !before.has_serial_runs_of(after)) {
+            return Ok(Assessment::new(
+                FixStatus::Fails,
+                "It changes what the job does even without a race.",
+            ));
+        }
+        if after.len() > before.len() {
+            return Ok(Assessment::new(
+                FixStatus::Untested,
+                "The job could not be run without it, for comparison.",
+            ));
+        }
+        // The search ends at its first failure. If that is in other data, only a search that leaves this out can
+        // show whether the reported race is gone.
+        let reported = self.finding.differences.first().map(|first| &first.place);
+        let failure = audit
+            .failure()
+            .filter(|failure| failure.condition == self.condition)
+            .and_then(|failure| failure.finding.as_ref());
+        let is_elsewhere = |place: &&String| {
+            failure.is_some_and(|other| {
+                !other.differences.is_empty()
+                    && other.differences.iter().all(|difference| difference.place != **place)
+            })
+        };
+        let narrowed = reported
+            .filter(is_elsewhere)
+            .map(|place| self.audit(before, stage, std::slice::from_ref(place)))
+            .transpose()?;
+        let waiter = after.iter().find_map(|result| result.waiter.as_ref());
+        Ok(Assessment::of(
+            audit,
+            narrowed.as_ref().map_or(audit, |(narrowed, _)| narrowed),
+            self.condition,
+            waiter,
+        ))
+    }
+
+    fn serial_runs_of(&mut self, variants: &'a [Variant]) -> Result<Vec<SearchResult>, Error> {
+        if variants.is_empty() {
+            return Ok(Vec::new());
+        }
+        audit_variants(self.testbed, variants, &mut JobAudit::untested(self.job, None), |testbed, audit| {
+            search_on(testbed, audit, Scope::SerialOnly, "running the job alone", &mut |_, _| {})
+        })
     }
 }
 

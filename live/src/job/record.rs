@@ -10,6 +10,7 @@ pub(crate) mod exchange;
 pub(crate) mod mask;
 pub(crate) mod patch;
 pub(crate) mod serial;
+pub(crate) mod stack;
 pub(crate) mod state;
 
 use std::collections::BTreeSet;

@@ -11,7 +11,8 @@ mod second_runs;
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
 
-use fencepost_scenarios::internal::job::{Job, JobAudit, Obstacle, Schedule};
+use fencepost_scenarios::audit::Status;
+use fencepost_scenarios::internal::job::{Condition, Job, JobAudit, Obstacle, Schedule};
 
 use self::boundary::{RUNS_MAX, Series};
 use self::second_runs::first_runs_to_try;
@@ -19,6 +20,7 @@ use super::comparison::profile::Profile;
 use super::comparison::trace::Trace;
 use super::execution::serial::run_repeatedly;
 use super::execution::testbed::Testbed;
+use super::explanation::untested::inconclusive;
 use super::record::serial::{Order, SerialRun};
 use super::record::{JOB, Program};
 use super::runner::{Abort, Purpose, Runner};
@@ -35,9 +37,8 @@ struct Stage<'a> {
     variant: &'a Variant,
     /// A schedule whose `has_run` or `earlier_runs` names those runs.
     start: Schedule,
-    /// Whether a program may be unable to run there for a harmless reason, as when it has used up a quota of
-    /// its own.
-    may_be_refused: bool,
+    /// Whether a pass needs it: both programs are known to run there, and the behaviour changes.
+    is_required: bool,
 }
 
 /// Returns the job and the second instance in turn.
@@ -75,7 +76,9 @@ pub(crate) fn run_series(
     // `second_runs` needs two runs of each program.
     let runs_min = if testbed.job.has_rival() { 4 } else { 2 };
     let is_enough = |runs: &[SerialRun]| {
-        runs.len() >= runs_min && Series::new(runs, period, &profile.normaliser).has_ended()
+        // The changes of the last two runs take three states.
+        let latest = &runs[runs.len().saturating_sub(3)..];
+        runs.len() >= runs_min && Series::new(latest, period, &profile.normaliser).has_ended()
     };
     let programs = in_turn(testbed, RUNS_MAX);
     let runs = run_repeatedly(testbed, &programs, starts_early, is_enough)?;
@@ -122,16 +125,13 @@ fn plan<'a>(
         for count in series.boundaries() {
             let start = Schedule { earlier_runs: count as u8, ..Schedule::LOCKSTEP };
             if starts.iter().all(|(other, _)| earlier_programs(*other, testbed) != in_turn(testbed, count)) {
-                starts.push((start, variant.job.has_rival() && !runs[count + 1].has_succeeded()));
+                // A rival that is refused may have used up a quota of its own, and be unable to run first.
+                starts.push((start, !variant.job.has_rival() || runs[count + 1].has_succeeded()));
             }
         }
         // Each stage can then continue from the data of the one before.
         starts.sort_by_key(|(start, _)| earlier_programs(*start, testbed));
-        stages.extend(starts.into_iter().map(|(start, may_be_refused)| Stage {
-            variant,
-            start,
-            may_be_refused,
-        }));
+        stages.extend(starts.into_iter().map(|(start, is_required)| Stage { variant, start, is_required }));
 
         let values = series.moving_values();
         if !values.is_empty() {
@@ -142,8 +142,9 @@ fn plan<'a>(
 
     if !moving.is_empty() {
         let names: Vec<_> = moving.into_iter().take(NAMES_MAX).collect();
+        let further = if stages.iter().any(|stage| stage.start.earlier_runs > 0) { " further" } else { "" };
         audit.notes.push(format!(
-            "No limit was reached in {run_count} serial runs, although the job reads data that they keep changing: {}. \
+            "No{further} limit was reached in {run_count} serial runs, although the job reads data that they keep changing: {}. \
              If there is a limit, a race at it was not tested. Prepare data that is close to it.",
             names.join(", ")
         ));
@@ -154,8 +155,8 @@ fn plan<'a>(
 /// Adds the races of later runs to an audit that has not failed. `search_results` are those of the
 /// `variants`.
 ///
-/// Returns the variant and the search results if one of those races fails. A stage that cannot be tested only
-/// adds a note.
+/// Returns the variant and the search results if one of those races fails. A stage that cannot be tested makes
+/// the audit inconclusive if it is required, and otherwise adds a note.
 pub(crate) fn audit_later_runs<'a>(
     testbed: &mut Testbed<'a>,
     variants: &'a [Variant],
@@ -165,8 +166,7 @@ pub(crate) fn audit_later_runs<'a>(
 ) -> Result<Option<(&'a Variant, Vec<SearchResult>)>, Error> {
     (testbed.operator.stage)("repeating the job to find a limit");
     let mut untested = None;
-    for Stage { variant, start, may_be_refused } in
-        plan(testbed, variants, search_results, early_series, audit)?
+    for Stage { variant, start, is_required } in plan(testbed, variants, search_results, early_series, audit)?
     {
         let mut stage_audit = JobAudit::untested(&audit.job, None);
         let result = audit_after_runs(start, Scope::Decisive, testbed, variant, &mut stage_audit);
@@ -175,9 +175,16 @@ pub(crate) fn audit_later_runs<'a>(
         // work.
         if let Some(Obstacle { problem, .. }) = &stage_audit.obstacle {
             let runs = runs_in_words(earlier_programs(start, testbed).len());
-            untested = untested
-                .or((!may_be_refused)
-                    .then(|| format!("The instances were not raced after {runs}: {problem}")));
+            let reason = format!("The instances were not raced after {runs}: {problem}");
+            let order = audit.results.iter_mut().find(|result| result.condition == Condition::Order);
+            match order.filter(|order| is_required && order.status == Status::Passed) {
+                Some(order) => {
+                    let reason =
+                        format!("The job's behaviour changes in later runs, as at a quota. {reason}");
+                    *order = inconclusive(Condition::Order, &reason);
+                }
+                None => untested = untested.or(Some(reason)),
+            }
         } else if stage_audit.failure().is_some() {
             merge(&mut stage_audit, audit);
             *audit = stage_audit;

@@ -9,6 +9,7 @@ use fencepost_scenarios::internal::job::Schedule;
 
 use super::comparison::expiry::Expiry;
 use super::comparison::profile::Profile;
+use super::record::exchange::RequestId;
 use super::record::serial::{Order, SerialRun, SerialRuns};
 use super::record::{Program, ServerInfo, Trial};
 use crate::{Error, process};
@@ -75,6 +76,9 @@ pub(crate) struct Experiment {
     pub(crate) is_brief: bool,
     /// The program that runs once more at the end.
     pub(crate) next_run: Option<Program>,
+    /// An instance and one of its requests, which waits until the other has done all that it can. Only the
+    /// explanation of a failure uses this, so it is not part of the key.
+    pub(crate) deferred: Option<(usize, RequestId)>,
 }
 
 impl Experiment {
@@ -87,13 +91,23 @@ impl Experiment {
             has_recovery: false,
             is_brief: false,
             next_run: None,
+            deferred: None,
         }
     }
 
     /// Returns a text that is equal for equal experiments. Stored recordings use it as a key, so its wording
     /// must not change.
     pub(crate) fn key(&self) -> String {
-        let Experiment { schedule, expiry, real_wait, has_waiter, has_recovery, is_brief, next_run } = self;
+        let Experiment {
+            schedule,
+            expiry,
+            real_wait,
+            has_waiter,
+            has_recovery,
+            is_brief,
+            next_run,
+            deferred: _,
+        } = self;
         let next = next_run.map(|program| format!(", then {program}")).unwrap_or_default();
         let brief = if *is_brief { ", brief" } else { "" };
         let skipped = expiry.as_ref().map_or(0, |expiry| expiry.clock_advance.length.as_secs());

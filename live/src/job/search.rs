@@ -31,6 +31,7 @@
 //! are likely to follow, so that it can run those side by side.
 
 mod calibration;
+mod crashes;
 mod decision;
 mod drain;
 mod forecast;
@@ -42,30 +43,24 @@ mod switches;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{
-    Condition, ConditionResult, Finding, Job, JobAudit, Schedule, Switches,
-};
+use fencepost_scenarios::internal::job::{Condition, ConditionResult, Job, JobAudit, Schedule, Switches};
 
 use self::calibration::{Calibration, Untestable};
+use self::crashes::Crashes;
 use self::drain::Follower;
 use self::later_runs::one_sided_place;
 use self::leases::Leases;
 use self::plan::{Stage, sample, schedules_of, stages};
 use self::switches::schedules_with_switches;
-use super::comparison::crash::crash_of;
 use super::comparison::footprint::Footprint;
 use super::comparison::overwrite::encoded_overwrite;
-use super::comparison::participation::writes;
 use super::comparison::profile::Profile;
 use super::explanation::coverage::describe_coverage;
-use super::explanation::explain_crash;
 use super::explanation::tally::{Outcome, Tally};
-use super::explanation::untested::{TimeSkip, inconclusive, unaccounted, without_trials};
-use super::record::exchange::Exchange;
+use super::explanation::untested::{TimeSkip, without_trials};
 use super::record::serial::SerialRuns;
 use super::record::state::Place;
-use super::record::{A, B, Record, ServerInfo, Trial, Wait};
+use super::record::{B, Ending, Record, ServerInfo, Trial, Wait};
 use super::runner::{Abort, Experiment, Runner};
 use crate::Error;
 
@@ -101,7 +96,9 @@ pub(crate) struct Search<'s> {
     /// The number of runs since the calibration that could have shown unstable data.
     stable_runs: usize,
     /// The latest run of each schedule that did not pass or had a crash, by the schedule's name.
-    suspects: BTreeMap<String, Record>,
+    suspects: BTreeMap<String, FailedRun>,
+    /// The ending of B in the latest passed schedule in which it had to wait for A.
+    waiter: Option<Ending>,
     scope: Scope,
 }
 
@@ -124,8 +121,8 @@ pub(crate) enum Scope {
     /// switches.
     Decisive,
     /// The test of a fix for the condition that has `failed`: as `Pruned`, but only for those conditions,
-    /// except the `skipped` ones. A failure is repeated only if that needs a real wait.
-    Fix { skipped: [Option<Condition>; 2], failed: Condition },
+    /// and perhaps without `wait`. A failure is repeated only if that needs a real wait.
+    Fix { skips_wait: bool, failed: Condition },
 }
 
 /// The knowledge that a search has gained about a job, from which fixes are chosen and tested.
@@ -133,21 +130,16 @@ pub(crate) struct SearchResult {
     pub(crate) profile: Profile,
     pub(crate) serial_runs: SerialRuns,
     /// The run behind the audit's failure.
-    pub(crate) failed: Option<Record>,
+    pub(crate) failed: Option<FailedRun>,
+    /// The way in which B has ended after it had to wait for A, if it ever had to.
+    pub(crate) waiter: Option<Ending>,
 }
 
-/// The crashes in the schedules without a fault whose data was correct.
-#[derive(Default)]
-struct Crashes {
-    /// The number of such schedules, with or without a crash.
-    schedules: u64,
-    /// Whether B has competed for the job's work in any of them. A crash at a lock, or as the loser of a
-    /// race, counts as competing.
-    has_competed: bool,
-    /// The first crash, which is reported under `errors`.
-    first: Option<Finding>,
-    /// Whether the database has reported a deadlock, even if no instance crashed.
-    has_deadlock: bool,
+/// A run that did not pass, and the experiment that repeats it.
+#[derive(Clone)]
+pub(crate) struct FailedRun {
+    pub(crate) experiment: Experiment,
+    pub(crate) record: Record,
 }
 
 /// Fills in an audit, each result as soon as it is known, so that an interrupted audit keeps its results.
@@ -194,6 +186,7 @@ pub(crate) fn run_search(
         has_tried_waiter: false,
         stable_runs: 0,
         suspects: BTreeMap::new(),
+        waiter: None,
         scope,
     };
     let result = search.run(audit, only, progress);
@@ -217,7 +210,14 @@ pub(crate) fn run_search(
              tested. If the first program also updates such records, add one to the prepared data."
         )
     }));
-    result.map(|()| Some(SearchResult { profile: search.profile, serial_runs: search.serial_runs, failed }))
+    result.map(|()| {
+        Some(SearchResult {
+            profile: search.profile,
+            serial_runs: search.serial_runs,
+            failed,
+            waiter: search.waiter,
+        })
+    })
 }
 
 /// Translates the stop of the user's `--schedule` into an index of the trace. Fails if the job has no such
@@ -252,7 +252,7 @@ impl Search<'_> {
             Scope::Exhaustive | Scope::Pruned => false,
             Scope::SerialOnly => true,
             Scope::Decisive => is_moot,
-            Scope::Fix { skipped, .. } => is_moot || skipped.contains(&Some(condition)),
+            Scope::Fix { skips_wait, .. } => is_moot || skips_wait && condition == Condition::Wait,
         };
         match only {
             _ if is_needless => Vec::new(),
@@ -289,7 +289,10 @@ impl Search<'_> {
             audit.results[index] = if only.is_some_and(|schedule| schedule.condition != condition) {
                 ConditionResult::not_tested(condition, "Only one schedule was run.")
             } else if is_moot {
-                ConditionResult::not_tested(condition, "A weaker condition already breaks the job.")
+                ConditionResult {
+                    is_moot,
+                    ..ConditionResult::not_tested(condition, "A weaker condition already breaks the job.")
+                }
             } else {
                 self.run_condition(condition, only.is_some(), progress)?
             };
@@ -310,47 +313,6 @@ impl Search<'_> {
             count => Some(format!("{count} schedules of {}", condition.name())),
         };
         Condition::ALL.into_iter().filter_map(describe).collect()
-    }
-
-    /// Completes `order`, and `errors`, which shares its runs.
-    fn conclude_interleavings(&mut self, audit: &mut JobAudit) {
-        let mut results = audit.results.iter_mut();
-        let [Some(order), Some(errors)] = [Condition::Order, Condition::Errors]
-            .map(|condition| results.find(|result| result.condition == condition))
-        else {
-            return;
-        };
-        let has_passed = order.status == Status::Passed;
-        if let Some(reason) = self.gap_in_evidence().filter(|_| has_passed && audit.only.is_none()) {
-            *order = inconclusive(Condition::Order, &reason);
-        }
-        let (schedules, finding) = (self.crashes.schedules, self.crashes.first.take());
-        if has_passed || finding.is_some() {
-            let status = if finding.is_some() { Status::Failed } else { Status::Passed };
-            *errors = ConditionResult {
-                condition: Condition::Errors,
-                status,
-                explanation: String::new(),
-                schedules,
-                finding,
-            };
-        }
-    }
-
-    /// Returns the reason why `order` is inconclusive although every interleaving left correct data, if any.
-    fn gap_in_evidence(&self) -> Option<String> {
-        let Crashes { has_competed, first, .. } = &self.crashes;
-        let crash = first.as_ref().filter(|_| !has_competed);
-        let reason = crash.map(|Finding { message, .. }| {
-            format!("The rival fails in every schedule, so no race was tested. {message}")
-        });
-        let unraced = self.unraced.as_ref().map(|Place { name, .. }| {
-            format!(
-                "The first instance creates a record in {name}, and the second changes it. A race for an existing record was \
-                 not tested, because a repeated instance leaves it alone. Create it with --schema, --setup or --prepare."
-            )
-        });
-        reason.or(unraced).or_else(|| unaccounted(self.job, &self.profile, &self.server_info))
     }
 
     /// Runs the pending schedules of one condition, until more of them could not change its result.
@@ -476,34 +438,12 @@ impl Search<'_> {
         if schedule.switches == Switches::None {
             self.footprints.push(KnownFootprint { schedule, footprint: Footprint::of(trial) });
         }
-        self.crashes.has_deadlock |= trial.record.exchanges.iter().any(Exchange::is_deadlock_victim);
         self.overwritten.extend(encoded_overwrite(&trial.record, &self.profile));
-        self.crashes.schedules += 1;
         self.stable_runs += 1;
-        // A later run says nothing about work that only the first one does.
-        let [first_run_writes, own_writes] =
-            [Schedule { is_later_run: false, ..schedule }, schedule].map(|stage| {
-                let exchanges: Vec<_> = self.profile.trace(stage).exchanges.iter().collect();
-                writes(&exchanges, &self.profile)
-            });
-        let mut has_competed = first_run_writes.is_subset(&own_writes);
-        for crash in [A, B]
-            .into_iter()
-            .filter_map(|instance| crash_of(&trial.record, instance, &self.profile, &self.serial_runs))
-        {
-            self.suspects.insert(schedule.to_string(), trial.record.clone());
-            // B has lost a race if, for example, it waited for A's commit and then got a duplicate key or a
-            // serialization failure. One that is refused while it creates its tables has not reached its
-            // work.
-            let has_lost_race =
-                crash.error.is_some_and(|sent| !sent.is_ddl()) && trial.notes.rival_wait.is_some();
-            has_competed &= crash.instance == A || crash.is_at_lock || has_lost_race;
-            self.crashes
-                .first
-                .get_or_insert_with(|| explain_crash(&crash, &trial.record, &self.profile, schedule));
+        if trial.notes.rival_wait.is_some() {
+            self.waiter = trial.record.ending(B).cloned();
         }
-        // After a further switch, B may only have run once A had finished.
-        self.crashes.has_competed |= has_competed && schedule.switches == Switches::None;
+        self.note_crashes(trial, schedule);
     }
 
     /// Returns the behaviour of B at the stop of an `order` schedule, or `None` if that takes a run to find

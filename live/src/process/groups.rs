@@ -7,10 +7,13 @@ use std::path::Path;
 use std::process::Command;
 
 #[derive(Clone, Copy)]
-pub(super) enum Signal {
+pub(crate) enum Signal {
     Stop,
     Continue,
     Kill,
+    Quit,
+    Abort,
+    Urgent,
 }
 
 struct Entry {
@@ -23,6 +26,13 @@ struct Entry {
 /// Returns `group`, followed by the groups that descendants of its members lead.
 pub(super) fn descending_from(group: u32) -> Vec<u32> {
     descendants_in(&process_table(), group)
+}
+
+/// Returns the processes of those groups.
+pub(super) fn members_of(group: u32) -> Vec<u32> {
+    let table = process_table();
+    let groups = descendants_in(&table, group);
+    table.iter().filter(|process| groups.contains(&process.group)).map(|process| process.id).collect()
 }
 
 fn descendants_in(table: &[Entry], group: u32) -> Vec<u32> {

@@ -20,6 +20,8 @@ pub(crate) struct Tail(Arc<Mutex<Buffer>>);
 struct Buffer {
     bytes: VecDeque<u8>,
     total: u64,
+    /// The number of bytes to keep, if it exceeds [`KEPT_BYTES`].
+    capacity: usize,
     has_ended: bool,
 }
 
@@ -43,6 +45,20 @@ impl Tail {
         lock(&self.0).total
     }
 
+    /// Keeps more of the output from here on, and returns the current [`Tail::total`].
+    pub(crate) fn keep(&self, bytes: usize) -> u64 {
+        let mut buffer = lock(&self.0);
+        buffer.capacity = bytes;
+        buffer.total
+    }
+
+    /// Returns the output that has followed an earlier total, as far as it is kept.
+    pub(crate) fn since(&self, total: u64) -> String {
+        let mut buffer = lock(&self.0);
+        let start = buffer.bytes.len().saturating_sub((buffer.total - total) as usize);
+        String::from_utf8_lossy(&buffer.bytes.make_contiguous()[start..]).into_owned()
+    }
+
     /// Waits briefly for the last output of a process that has exited.
     pub(crate) fn wait_for_end(&self) {
         poll(Duration::from_secs(2), || lock(&self.0).has_ended);
@@ -62,7 +78,7 @@ impl Write for Tail {
         let mut buffer = lock(&self.0);
         buffer.total += bytes.len() as u64;
         buffer.bytes.extend(bytes);
-        let excess = buffer.bytes.len().saturating_sub(KEPT_BYTES);
+        let excess = buffer.bytes.len().saturating_sub(KEPT_BYTES.max(buffer.capacity));
         buffer.bytes.drain(..excess);
         Ok(bytes.len())
     }

@@ -18,20 +18,37 @@ pub(super) fn spawn_group(command: &mut Command) -> io::Result<Child> {
     command.process_group(0).spawn()
 }
 
-pub(super) fn signal_group(group: u32, signal: Signal) {
-    let signal = match signal {
+fn native(signal: Signal) -> process::Signal {
+    match signal {
         Signal::Stop => process::Signal::STOP,
         Signal::Continue => process::Signal::CONT,
         Signal::Kill => process::Signal::KILL,
-    };
-    if let Some(group) = i32::try_from(group).ok().and_then(Pid::from_raw) {
-        // Fails if the group has already exited.
-        let _ = process::kill_process_group(group, signal);
+        Signal::Quit => process::Signal::QUIT,
+        Signal::Abort => process::Signal::ABORT,
+        Signal::Urgent => process::Signal::URG,
     }
 }
 
-pub(super) fn make_private(directory: &Path) -> io::Result<()> {
-    std::fs::set_permissions(directory, Permissions::from_mode(0o700))
+pub(crate) fn signal_number(signal: Signal) -> i32 {
+    native(signal).as_raw()
+}
+
+pub(super) fn signal_group(group: u32, signal: Signal) {
+    if let Some(group) = i32::try_from(group).ok().and_then(Pid::from_raw) {
+        // Fails if the group has already exited.
+        let _ = process::kill_process_group(group, native(signal));
+    }
+}
+
+pub(crate) fn signal_process(id: u32, signal: Signal) {
+    if let Some(id) = i32::try_from(id).ok().and_then(Pid::from_raw) {
+        let _ = process::kill_process(id, native(signal));
+    }
+}
+
+/// Lets only the owner read, change and run a directory or a script.
+pub(crate) fn make_private(path: &Path) -> io::Result<()> {
+    std::fs::set_permissions(path, Permissions::from_mode(0o700))
 }
 
 /// Runs the command as `nobody` if this process is root.

@@ -14,7 +14,13 @@ pub(super) fn spawn_group(_: &mut Command) -> io::Result<Child> {
 
 pub(super) fn signal_group(_: u32, _: super::Signal) {}
 
-pub(super) fn make_private(_: &Path) -> io::Result<()> {
+pub(crate) fn signal_process(_: u32, _: super::Signal) {}
+
+pub(crate) fn signal_number(_: super::Signal) -> i32 {
+    1
+}
+
+pub(crate) fn make_private(_: &Path) -> io::Result<()> {
     unsupported()
 }
 

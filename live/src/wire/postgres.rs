@@ -4,6 +4,7 @@ mod client;
 mod decoder;
 mod editor;
 mod message;
+mod result;
 mod state;
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,7 @@
 //! Names the anomaly and the mistake of a failed run, and gives the advice that follows from them.
 
 use fencepost_scenarios::internal::JobWording;
-use fencepost_scenarios::internal::job::{Anomaly, Cycle, Finding, Harm, Mistake};
+use fencepost_scenarios::internal::job::{Anomaly, Condition, Cycle, Finding, Harm, Mistake};
 use fencepost_scenarios::storage::Storage;
 
 use crate::audit::one_line;
@@ -14,6 +14,7 @@ pub(super) fn anomaly_names(anomaly: Anomaly) -> [&'static str; 2] {
         Anomaly::DuplicateInsert => ["duplicate-insert", "a duplicate insert after a check"],
         Anomaly::CheckThenAct => ["check-then-act", "a check-then-act race"],
         Anomaly::ReadSkew => ["read-skew", "read skew"],
+        Anomaly::StaleRead => ["stale-read", "a stale read"],
         Anomaly::Deadlock => ["deadlock", "a deadlock"],
     }
 }
@@ -42,6 +43,11 @@ pub(super) fn advice(finding: &Finding) -> Option<String> {
         (None | Some(Mistake::NoLock | Mistake::NoFence(_)), Some(cycle)) => {
             Some(one_line(&advice_on_cycle(cycle)))
         }
+        // A fix that rests on the user's API must not be the only advice for a race that a lock prevents.
+        (None, None) if finding.schedule.condition == Condition::Order && finding.harm != Harm::Error => Some(
+            "Hold one lock from before the job's first read of this data until its last write is committed."
+                .to_owned(),
+        ),
         (named, _) => named.as_ref().map(|mistake| JobWording::of(mistake).fix.to_owned()),
     }
 }
@@ -58,6 +64,7 @@ fn advice_on_cycle(Cycle { anomaly, data, storage, .. }: &Cycle) -> String {
         (Anomaly::LostUpdate, _) => format!("Compute {data} in the UPDATE itself, or read it with FOR UPDATE in the transaction that writes it."),
         (Anomaly::CheckThenAct, _) => format!("Change {data} first, in an UPDATE whose WHERE clause repeats the check, and do the work only if that matches a row. \
              A crash in between loses the work, unless both are in one transaction."),
+        (Anomaly::StaleRead, _) => format!("Hold one lock from before the read of {data} until after the write that relies on it, and take it wherever {data} is changed."),
         (Anomaly::DuplicateInsert, _) => format!("Let a unique constraint on {data} refuse the second row, and run the check again after that error."),
         (Anomaly::WriteSkew | Anomaly::ReadSkew, _) => format!("Read {data} and make the writes in one SERIALIZABLE transaction, and retry it if it fails."),
     }

@@ -10,6 +10,7 @@ use super::wording::decisive;
 use crate::audit::one_line;
 use crate::document::Block;
 use crate::recipe::Recipe;
+use crate::render;
 use crate::signal::{Label, Signal};
 
 /// The width at which SQL is broken.
@@ -29,6 +30,7 @@ pub(super) fn listed(audit: &JobAudit) -> Vec<Fix> {
         Some(Mistake::ReleaseBeforeCommit(_) | Mistake::WriteAfterRelease(_) | Mistake::NoIdempotencyKey) => {
             fixes.is_empty()
         }
+        Some(Mistake::LockWithoutTransaction(_) | Mistake::LockOfNoRow(_)) => !is_solved,
         Some(_) => true,
     };
     let change = failure(audit).filter(needs_advice).and_then(advice);
@@ -37,10 +39,30 @@ pub(super) fn listed(audit: &JobAudit) -> Vec<Fix> {
     fixes
 }
 
-pub(super) fn blocks(audit: &JobAudit, has_recipe: bool) -> Vec<Block> {
-    let fixes = Vec::from_iter(listed(audit).iter().map(described)).join(&Block::Gap);
+/// Returns the fixes for the short report: the best, and the best one that adds something to it. A fix that is
+/// known not to work is shown only for want of any other.
+fn best(audit: &JobAudit) -> Vec<Fix> {
+    let mut fixes = listed(audit).into_iter();
+    let Some(first) = fixes.next() else { return Vec::new() };
+    // One that works is followed by another only if that is broader, and leaves the caller no error to handle.
+    let adds_something = |fix: &Fix| {
+        fix.status != FixStatus::Fails && (fix.status != first.status || fix.status == FixStatus::Works)
+    };
+    let second = fixes.find(adds_something);
+    [first].into_iter().chain(second).collect()
+}
+
+/// Returns the number of fixes that the short report leaves out.
+pub(super) fn hidden_count(audit: &JobAudit) -> usize {
+    listed(audit).len() - best(audit).len()
+}
+
+/// Returns the best fixes, or with `is_verbose` all of them and a recipe.
+pub(super) fn blocks(audit: &JobAudit, is_verbose: bool) -> Vec<Block> {
+    let fixes = if is_verbose { listed(audit) } else { best(audit) };
+    let fixes = Vec::from_iter(fixes.iter().map(described)).join(&Block::Gap);
     let mut blocks = Vec::from_iter((!fixes.is_empty()).then(|| Block::section("Fixes", fixes)));
-    let recipe = failure(audit).filter(|_| has_recipe).and_then(recipe);
+    let recipe = failure(audit).filter(|_| is_verbose).and_then(recipe);
     blocks.extend(recipe.map(|recipe| {
         Block::details(
             format!("{}: a general recipe, untested on this job", recipe.title),
@@ -51,19 +73,32 @@ pub(super) fn blocks(audit: &JobAudit, has_recipe: bool) -> Vec<Block> {
     blocks
 }
 
-fn described(Fix { change, sql, consequence, status, evidence }: &Fix) -> Vec<Block> {
-    let label = match status {
+fn label(status: FixStatus) -> Label {
+    match status {
         FixStatus::Works => Label::new("Works:", Signal::Pass),
-        FixStatus::Partial => Label::new("Not enough:", Signal::Warn),
+        FixStatus::Partial => Label::new("Ends this race:", Signal::Warn),
+        FixStatus::Conditional => Label::new("Conditional:", Signal::Warn),
         FixStatus::Untested => Label::new("Untested:", Signal::Unknown),
         FixStatus::Fails => Label::new("Does not work:", Signal::Fail),
-    };
+    }
+}
+
+/// Returns a fix as plain text.
+pub(super) fn summary(fix: &Fix) -> String {
+    render::terminal::render(&described(fix), super::FILE_WIDTH, false)
+}
+
+fn described(Fix { change, sql, consequence, status, evidence, .. }: &Fix) -> Vec<Block> {
     let consequence = if *status == FixStatus::Fails { "" } else { consequence };
     let code = (!sql.is_empty()).then(|| {
         Block::code("sql", Vec::from_iter(sql.iter().map(|statement| laid_out(statement))).join("\n"))
     });
     let remarks = Some(one_line(&format!("{evidence} {consequence}"))).filter(|text| !text.is_empty());
-    [Block::led(label, one_line(change))].into_iter().chain(code).chain(remarks.map(Block::text)).collect()
+    [Block::led(label(*status), one_line(change))]
+        .into_iter()
+        .chain(code)
+        .chain(remarks.map(Block::text))
+        .collect()
 }
 
 /// Indents a statement, and breaks it between words that are not in quotes.

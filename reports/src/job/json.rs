@@ -5,7 +5,7 @@ use super::fixes::{self, recipe};
 use fencepost_scenarios::internal::JobWording;
 use fencepost_scenarios::internal::job::{
     Access, Actor, ConditionResult, Contact, Cycle, Difference, Event, Finding, Fix, FixStatus, Harm,
-    Obstacle,
+    Location, Obstacle, StaleValue,
 };
 use serde_json::{Value, json};
 
@@ -86,17 +86,19 @@ fn cycle(cycle: &Cycle) -> Value {
 
 fn fix(fix: &Fix) -> Value {
     json!({
-        "status": match fix.status {
-            FixStatus::Works => "works",
-            FixStatus::Partial => "partial",
-            FixStatus::Untested => "untested",
-            FixStatus::Fails => "fails",
-        },
-        "change": fix.change,
-        "sql": fix.sql,
-        "evidence": fix.evidence,
-        "consequence": fix.consequence,
-    })
+            "status": match fix.status {
+                FixStatus::Works => "works",
+                FixStatus::Partial => "partial",
+                FixStatus::Conditional => "conditional",
+    FixStatus::Untested => "untested",
+                FixStatus::Fails => "fails",
+            },
+            "change": fix.change,
+            "sql": fix.sql,
+            "locations": Value::from_iter(fix.locations.iter().map(location)),
+            "evidence": fix.evidence,
+            "consequence": fix.consequence,
+        })
 }
 
 fn contact(contact: &Contact) -> Value {
@@ -129,7 +131,22 @@ fn differences(differences: &[Difference]) -> Value {
     differences.iter().map(difference).collect()
 }
 
+fn location(Location { file, line, function, source, .. }: &Location) -> Value {
+    json!({ "file": file, "line": line, "function": function, "source": source })
+}
+
 fn steps(events: &[Event]) -> Value {
-    let step = |it: &Event| json!({ "time_ns": it.time.as_nanos() as u64, "actor": actor(it), "action": it.action, "result": it.result, "cycle_step": it.cycle_step });
+    let stale_value = |StaleValue { name, actual, serial }: &StaleValue| json!({ "name": name, "actual": actual, "serial": serial });
+    let step = |event: &Event| {
+        json!({
+            "time_ns": event.time.as_nanos() as u64,
+            "actor": actor(event),
+            "action": event.action,
+            "result": event.result,
+            "cycle_step": event.cycle_step,
+            "stale_values": Value::from_iter(event.stale_values.iter().map(stale_value)),
+            "location": event.location.as_ref().map(location),
+        })
+    };
     events.iter().map(step).collect()
 }

@@ -3,7 +3,7 @@
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{
-    Condition, ConditionResult, Difference, Finding, Harm, JobAudit, Variety,
+    Anomaly, Condition, ConditionResult, Difference, Finding, Harm, JobAudit, Variety,
 };
 use fencepost_scenarios::internal::shorten;
 use fencepost_scenarios::storage::Storage;
@@ -237,14 +237,24 @@ fn lower(sentence: &str) -> String {
 pub(super) fn headline(finding: &Finding) -> String {
     let is_call = finding.differences.first().is_some_and(|it| it.storage == Storage::Http);
     let is_message = finding.differences.first().is_some_and(|first| first.is_message);
+    let anomaly = finding.cycle.as_ref().map(|cycle| cycle.anomaly);
+    let stale_read =
+        finding.cycle.as_ref().map(|cycle| format!("acts on a stale read of {}", value(&cycle.data)));
+    let has_fault = !matches!(finding.schedule.condition, Condition::Order | Condition::Wait);
     let damage = match finding.harm {
         Harm::Doubled if is_message => "repeats a message",
         Harm::Lost if is_message => "drops a message",
         Harm::Doubled if is_call => "repeats a call",
-        Harm::Doubled => "does its work twice",
         Harm::Lost if is_call => "drops a call",
-        Harm::Lost => "loses an update",
-        Harm::Different => "leaves wrong data",
+        // The direction in which a value is wrong does not show why. Only the cycle does, or a fault that cuts a run short.
+        Harm::Doubled | Harm::Lost | Harm::Different => match (anomaly, &stale_read, finding.harm) {
+            (Some(Anomaly::LostUpdate), ..) => "loses an update",
+            (Some(Anomaly::DuplicateInsert), ..) => "inserts a duplicate",
+            (_, Some(stale_read), _) => stale_read,
+            (.., Harm::Doubled) if has_fault => "does its work twice",
+            (.., Harm::Lost) if has_fault => "loses an update",
+            _ => "leaves wrong data",
+        },
         Harm::Unrefused => "succeeds where it should be refused",
         Harm::Stuck => "leaves a stuck lock",
         Harm::FailedCheck => "fails your check",

@@ -27,7 +27,14 @@ fn test_suite(TestSuite { name, class, elapsed, properties, cases }: TestSuite) 
                 case.status = TestCaseStatus::skipped();
                 case.status.set_message(reason);
             }
-            TestStatus::Failed(problem) => case.status = non_success(NonSuccessKind::Failure, problem),
+            TestStatus::Failed(problem) => {
+                // CI servers know these attributes from pytest.
+                if let Some((file, line)) = &problem.line {
+                    case.extra
+                        .extend([("file".into(), file.into()), ("line".into(), line.to_string().into())]);
+                }
+                case.status = non_success(NonSuccessKind::Failure, problem);
+            }
             TestStatus::Error(problem) => case.status = non_success(NonSuccessKind::Error, problem),
         }
         suite.add_test_case(case);

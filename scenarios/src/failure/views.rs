@@ -160,6 +160,35 @@ impl JobWording {
     pub fn of(mistake: &job::Mistake) -> JobWording {
         use job::Mistake::*;
         let (failure, subjects): (&Failure, &[&String]) = match mistake {
+            // No incident is diagnosed as one of these, so they have no entry.
+            LockWithoutTransaction(lock) => {
+                return JobWording {
+                    name: "lock-without-transaction",
+                    finding: format!(
+                        "The job's lock ({lock}) holds nothing: it is taken outside a transaction, and so ends with its statement."
+                    ),
+                    fix: "Begin a transaction before the lock, on the same connection, and commit it after the last write.",
+                };
+            }
+            LockOfNoRow(table) => {
+                return JobWording {
+                    name: "lock-of-no-row",
+                    finding: format!(
+                        "The job's FOR UPDATE on {table} matched no row, and so locked nothing."
+                    ),
+                    fix: "Lock a row that always exists, or take an advisory lock.",
+                };
+            }
+            EarlyInvalidation(key) => {
+                return JobWording {
+                    name: "invalidation-before-commit",
+                    finding: format!(
+                        "The key {key} is deleted before the commit, so it is filled again with the old value."
+                    ),
+                    fix: "Delete the key after the commit. A reader that is already under way can still store an old value, so \
+                          also give the key a short lifetime, or put the row's version in its name.",
+                };
+            }
             ReadBeforeLock(data) => (&calls::READ_BEFORE_LOCK, &[data]),
             ReleaseBeforeCommit(lock) => (&calls::RELEASE_BEFORE_COMMIT, &[lock]),
             WriteAfterRelease(lock) => (&calls::EARLY_RELEASE, &[lock]),

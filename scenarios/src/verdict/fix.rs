@@ -5,6 +5,7 @@
 //! may be to lock the row when it is read.
 
 use crate::definition::storage::Storage;
+use crate::verdict::job::Location;
 
 /// A cycle of dependencies between two instances of a job. Some requests put A before B and others put B
 /// before A, so no serial order explains the run.
@@ -33,6 +34,8 @@ pub enum Anomaly {
     CheckThenAct,
     /// An instance reads some data before the other's changes, and some after them.
     ReadSkew,
+    /// An instance relies on a stale read in none of those ways, as when it fills a cache.
+    StaleRead,
     /// Each waits for a lock that the other holds.
     Deadlock,
 }
@@ -44,6 +47,8 @@ pub struct Fix {
     pub change: String,
     /// The statements to add or to use instead.
     pub sql: Vec<String>,
+    /// The lines of the job's code that send the statements which it changes or precedes.
+    pub locations: Vec<Location>,
     /// Sentences on what the caller must then handle.
     pub consequence: String,
     /// The result.
@@ -57,11 +62,13 @@ pub struct Fix {
 pub enum FixStatus {
     /// The job passes, and its serial runs are unchanged.
     Works,
-    /// The condition that failed now passes, but a stronger one fails.
+    /// The reported race is gone, but the job has another failure.
     Partial,
+    /// The job passes, given something that the audit cannot know, such as the behaviour of the user's API.
+    Conditional,
     /// It was not tried, or its audit had no verdict.
     #[default]
     Untested,
-    /// The condition still fails, or the serial runs have changed.
+    /// The reported race remains, or the serial runs have changed.
     Fails,
 }

@@ -5,6 +5,7 @@
 //! instance follows the other. `fencepost-live` fills in a [`JobAudit`], and `fencepost-reports` prints it.
 //! The only decision made here is the [exit status](JobAudit::exit).
 
+use std::fmt;
 use std::time::Duration;
 
 use super::audit::Status;
@@ -141,13 +142,22 @@ pub struct ConditionResult {
     pub schedules: u64,
     /// The run that failed, or that leaves a doubt.
     pub finding: Option<Finding>,
+    /// Whether it was skipped because a weaker condition already breaks the job.
+    pub is_moot: bool,
 }
 
 impl ConditionResult {
     /// Returns the result of a condition under which nothing was run.
     pub fn not_tested(condition: Condition, reason: &str) -> ConditionResult {
         let explanation = reason.to_owned();
-        ConditionResult { condition, status: Status::NotTested, explanation, schedules: 0, finding: None }
+        ConditionResult {
+            condition,
+            status: Status::NotTested,
+            explanation,
+            schedules: 0,
+            finding: None,
+            is_moot: false,
+        }
     }
 }
 
@@ -245,6 +255,12 @@ pub enum Mistake {
     IgnoredRowCount,
     /// Both instances obtain this lock at once.
     SharedLock(String),
+    /// This statement takes a lock outside a transaction, so the lock ends with it.
+    LockWithoutTransaction(String),
+    /// A locking read of this table matches no row.
+    LockOfNoRow(String),
+    /// An instance deletes this key before it commits the data from which the other fills it again.
+    EarlyInvalidation(String),
     /// The job takes no lock.
     NoLock,
     /// The write does not use the connection that holds this lock.
@@ -270,6 +286,44 @@ pub struct Event {
     pub kind: EventKind,
     /// Its number in the story of the cycle, if it is part of that.
     pub cycle_step: Option<usize>,
+    /// Whether it is one of the few events that explain the damage.
+    pub is_key: bool,
+    /// The values of a stale read that differ from those of a serial run.
+    pub stale_values: Vec<StaleValue>,
+    /// The place at which the job's code has sent the request.
+    pub location: Option<Location>,
+}
+
+/// A part of a read's answer that is different if its instance runs after the other.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StaleValue {
+    /// The column or the key. It is empty if the values describe the whole answer, such as "no row".
+    pub name: String,
+    /// The value that was read.
+    pub actual: String,
+    /// The value in the serial run.
+    pub serial: String,
+}
+
+/// A line of the job's source code.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Location {
+    /// The path of the file. It is relative to the current directory if it lies within that.
+    pub file: String,
+    /// That path for a reader. In an installed package, it starts with the package's directory.
+    pub short_file: String,
+    /// The number of the line, from 1.
+    pub line: usize,
+    /// The name of the function. Can be empty.
+    pub function: String,
+    /// The text of the line. Can be empty.
+    pub source: String,
+}
+
+impl fmt::Display for Location {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.short_file, self.line)
+    }
 }
 
 /// The part that an event plays in a run.

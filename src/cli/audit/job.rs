@@ -240,5 +240,16 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
     outputs.write(Flag::Markdown, screen, || shared.markdown());
     outputs.write(Flag::Report, screen, || shared.page());
     print_verdict(&card, screen);
-    Ok(outputs.finish(audit.exit(), screen, |it| card.fixes_text(arguments.verbose, it.width, it.colour)))
+    outputs.print(screen, |screen| card.fixes_text(arguments.verbose, screen.width, screen.colour));
+    if std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
+        screen.annotate(&shared.annotations(path_in_repository));
+    }
+    Ok(outputs.report(audit.exit(), screen))
+}
+
+/// Returns the path by which GitHub Actions knows a file, or `None` if it is outside the checkout.
+fn path_in_repository(file: &str) -> Option<String> {
+    let root = std::env::var_os("GITHUB_WORKSPACE").unwrap_or_else(|| ".".into());
+    let (root, file) = (Path::new(&root).canonicalize().ok()?, Path::new(file).canonicalize().ok()?);
+    Some(file.strip_prefix(root).ok()?.display().to_string())
 }

@@ -89,6 +89,9 @@ fn the_job_audit_schema_describes_a_race_and_an_untested_job() {
             result,
             kind: EventKind::Write,
             cycle_step: Some(1),
+            is_key: false,
+            stale_values: Vec::new(),
+            location: None,
         }],
         cycle: Some(Cycle {
             anomaly: Anomaly::LostUpdate,

@@ -63,6 +63,13 @@ pub(crate) enum Halt {
     Idle,
 }
 
+/// A request that is held back until the other instance has ended or has to wait.
+struct Deferral {
+    instance: usize,
+    id: RequestId,
+    is_reached: bool,
+}
+
 /// One execution of a program: a process, or a request to a service.
 struct Instance {
     program: Program,
@@ -93,6 +100,7 @@ pub(crate) struct Run<'r, 'a> {
     idle_detector: IdleDetector,
     /// The instance that is running, unless it has been found idle.
     running: Option<usize>,
+    deferral: Option<Deferral>,
     is_finished: bool,
 }
 
@@ -118,6 +126,7 @@ impl<'r, 'a> Run<'r, 'a> {
             is_warm_up,
             idle_detector,
             running: None,
+            deferral: None,
             is_finished: false,
         })
     }
@@ -211,6 +220,11 @@ impl<'r, 'a> Run<'r, 'a> {
     /// Makes the proxy close the connection instead of delivering the response to this request of A.
     pub(crate) fn lose_response(&self, id: &RequestId) {
         self.gate.log().response_to_lose = Some(id.clone());
+    }
+
+    /// Holds a request back until the other instance has done all that it can.
+    pub(crate) fn defer(&mut self, instance: usize, id: &RequestId) {
+        self.deferral = Some(Deferral { instance, id: id.clone(), is_reached: false });
     }
 
     /// Changes the data as if some time had passed.

@@ -9,6 +9,7 @@
 
 pub(crate) mod copy;
 mod fix;
+mod sampling;
 mod service;
 
 use std::rc::Rc;
@@ -20,6 +21,7 @@ use fencepost_scenarios::internal::job::{Actor, Job, Trigger};
 
 use super::instance::Host;
 use super::placeholder::Identity;
+use super::stacks::Sampler;
 use crate::Error;
 use crate::adapter::shell;
 use crate::job::guard::Guard;
@@ -83,6 +85,8 @@ pub(crate) struct Testbed<'a> {
     patch: Option<Patch>,
     /// The relays through which that fix changes the job's requests, if it needs any.
     pub(crate) relays: Option<Relays>,
+    /// The taker of stacks, during the runs that find the source lines of a failure.
+    pub(super) sampler: Option<Sampler>,
     pub(crate) operator: &'a Operator<'a>,
     guard: &'a Guard,
 }
@@ -125,6 +129,7 @@ impl<'a> Testbed<'a> {
             secrets,
             patch: None,
             relays: None,
+            sampler: None,
             operator,
             guard,
         };
@@ -168,6 +173,11 @@ impl<'a> Testbed<'a> {
         self.serial(missing.as_ref().unwrap_or(&first_runs), Purpose::Compare).map_err(Abort::into_error)?;
         self.first_runs = Some((first_runs, self.is_equal));
         Ok(self.servers.save()?)
+    }
+
+    /// Returns to the data that the user has prepared, if that of earlier runs has been added.
+    pub(crate) fn forget_earlier_runs(&mut self) -> Result<(), Error> {
+        if self.first_runs.is_some() { self.prepare() } else { Ok(()) }
     }
 
     fn identity(&self, program: Program) -> &Identity {
@@ -233,6 +243,7 @@ impl<'a> Testbed<'a> {
             self.refuses_tls_in_url,
             &self.guard.outranking,
         )?;
+        self.sampler.iter().for_each(|sampler| sampler.prepare(&mut command));
         Ok(Host::spawn(name, command, self.guard)?)
     }
 

@@ -93,6 +93,9 @@ fn attempt(
     if let Some(index) = response_to_lose {
         run.lose_response(&trace.exchanges[index].id);
     }
+    if let Some((instance, id)) = &experiment.deferred {
+        run.defer(*instance, id);
+    }
     let mut script =
         Script { run, profile, trace, experiment, schedule, notes: Notes::default(), runs_twice: false };
     if starts_together && !script.start()? || !script.play()? {

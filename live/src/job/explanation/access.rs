@@ -15,6 +15,8 @@ mod sql;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use fencepost_logs::internal::pattern;
+
 use self::sql::sql_accesses;
 use crate::job::comparison::profile::Profile;
 use crate::job::record::exchange::{Exchange, Server};
@@ -37,8 +39,8 @@ pub(crate) enum Verb {
 /// One term of a conjunction that selects rows. Its SQL names no table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Term {
-    /// A column, or a function of one, has a given value.
-    Equal(String),
+    /// A column, or a function of one, has a given value. The second field is the SQL of that value.
+    Equal(String, String),
     /// A column is below a given value. The flag says whether it may also be equal.
     Below(String, bool),
     /// A column is above a given value. The flag says whether it may also be equal.
@@ -49,6 +51,13 @@ pub(crate) enum Term {
     Filter(String),
     /// Any other test, or a join.
     Other,
+}
+
+impl Term {
+    /// Returns `true` if it compares a column with a plain word, as a status is. An ID, an address or a date is none.
+    pub(crate) fn is_word(&self) -> bool {
+        matches!(self, Term::Equal(_, value) if pattern!("^'[A-Za-z_ -]+'$").is_match(value))
+    }
 }
 
 /// One request's use of one table, key or endpoint.

@@ -11,7 +11,7 @@
 //! ```
 //!
 //! [`History`] takes the reads and writes of a trial from `access`. A run usually has several cycles, and
-//! [`History::race`] picks the one that best accounts for the wrong data. The report tells it, and `fix`
+//! [`History::race`] picks one that begins with the read of its [`Basis`]. The report tells it, and `fix`
 //! derives its candidates from it. The cycle explains a verdict, and never changes it.
 
 pub(crate) mod description;
@@ -22,6 +22,7 @@ use std::collections::BTreeMap;
 use fencepost_scenarios::internal::job::{Anomaly, Difference};
 
 use super::access::{DataAccess, Term, Verb, accesses_of};
+use super::staleness::StaleAnswer;
 use crate::job::comparison::profile::Profile;
 use crate::job::record::exchange::{Exchange, Server, commits, transaction_before, words_of};
 use crate::job::record::state::Place;
@@ -31,6 +32,18 @@ use crate::wire::Answer;
 /// The most requests of one fingerprint that are examined at each end of an instance's run. The search for
 /// cycles compares operations with each other, which would take too long for a loop over a large batch.
 const PASSES_MAX: usize = 20;
+
+/// The knowledge of which read has caused a failure.
+#[derive(Default)]
+pub(crate) enum Basis {
+    /// None has been sought, so the names of the tables and columns decide.
+    #[default]
+    Names,
+    /// An experiment has shown this read to be responsible.
+    Read(StaleAnswer),
+    /// No read has been shown to be.
+    Nothing,
+}
 
 /// A read or a write in a run.
 pub(crate) struct Operation<'r> {
@@ -67,6 +80,7 @@ pub(crate) struct History<'r> {
     pub(crate) record: &'r Record,
     pub(crate) operations: Vec<Operation<'r>>,
     differences: Vec<Difference>,
+    basis: &'r Basis,
     /// The pattern of the place of each difference. A large batch compares those millions of times.
     patterns: BTreeMap<String, String>,
 }
@@ -107,13 +121,21 @@ impl Operation<'_> {
 
     /// Returns `true` if it is a read whose response says that no row matches.
     pub(crate) fn finds_nothing(&self) -> bool {
-        matches!(self.sent.summary.answer, Answer::Nothing | Answer::No) != self.access.is_negated
+        // The summary cannot read a zero in binary form.
+        let is_zero = self.sent.returned.as_ref().is_some_and(|returned| returned.rows == [["0"]]);
+        (is_zero || matches!(self.sent.summary.answer, Answer::Nothing | Answer::No))
+            != self.access.is_negated
     }
 }
 
 impl<'r> History<'r> {
     /// Collects the operations of a run. `differences` is the damage that a cycle should explain.
-    pub(crate) fn of(record: &'r Record, profile: &Profile, differences: &[Difference]) -> History<'r> {
+    pub(crate) fn of(
+        record: &'r Record,
+        profile: &Profile,
+        differences: &[Difference],
+        basis: &'r Basis,
+    ) -> History<'r> {
         let all: Vec<_> = record.exchanges.iter().collect();
         let last_occurrences: BTreeMap<_, _> =
             all.iter().map(|sent| ((sent.instance, &sent.id.fingerprint), sent.id.occurrence)).collect();
@@ -150,6 +172,7 @@ impl<'r> History<'r> {
             record,
             operations,
             differences: differences.to_vec(),
+            basis,
             patterns: differences.iter().filter_map(pattern_of).collect(),
         }
     }
@@ -193,7 +216,7 @@ impl<'r> History<'r> {
     }
 
     /// Returns `true` if an operation is on the place of any difference.
-    fn is_damaged(&self, operation: &Operation<'_>) -> bool {
+    pub(crate) fn is_damaged(&self, operation: &Operation<'_>) -> bool {
         self.differences.iter().any(|difference| self.concerns(operation, difference))
     }
 
@@ -281,10 +304,36 @@ impl<'r> History<'r> {
     /// Returns the cycle that best accounts for the differences. If the data is right, a deadlock is
     /// preferred.
     pub(crate) fn race(&self) -> Option<Race<'_>> {
+        self.deadlock().filter(|_| self.differences.is_empty()).or_else(|| match self.basis {
+            Basis::Names => self.best_race(|_| true),
+            Basis::Read(StaleAnswer { index, .. }) => {
+                self.best_race(|read| read == *index).or_else(|| self.plain_race(*index))
+            }
+            Basis::Nothing => None,
+        })
+    }
+
+    /// Returns the one among some reads, by their indices, whose cycle best accounts for the differences.
+    pub(crate) fn best_of(&self, reads: impl Iterator<Item = usize>) -> Option<usize> {
+        let reads: Vec<usize> = reads.collect();
+        self.best_race(|read| reads.contains(&read)).map(|race| race.read.index)
+    }
+
+    fn best_race(&self, is_eligible: impl Fn(usize) -> bool) -> Option<Race<'_>> {
         let stale = self.stale_reads();
-        let best =
-            stale.iter().flat_map(|read| self.races_of(*read, &stale)).max_by_key(|race| self.rank(*race));
-        self.deadlock().filter(|_| self.differences.is_empty()).or(best)
+        let eligible = stale.iter().filter(|stale| is_eligible(stale.read.index));
+        eligible.flat_map(|read| self.races_of(*read, &stale)).max_by_key(|race| self.rank(*race))
+    }
+
+    /// Returns the race of a responsible read whose cycle the names do not show, as when it reads a view. Its
+    /// `write` is the `act` if even the missed write is unknown.
+    fn plain_race(&self, index: usize) -> Option<Race<'_>> {
+        let stale = self.stale_reads().into_iter().find(|stale| stale.read.index == index);
+        let first = self.operations.iter().find(|read| read.index == index && read.access.verb == Verb::Read);
+        let read = stale.map(|stale| stale.read).or(first)?;
+        let later = self.writes().filter(|act| act.sent.instance == read.sent.instance && act.index >= index);
+        let act = later.min_by_key(|act| !self.is_damaged(act))?;
+        Some(Race { anomaly: Anomaly::StaleRead, read, write: stale.map_or(act, |stale| stale.write), act })
     }
 
     fn rank(&self, Race { anomaly, read, write, act }: Race<'_>) -> Rank {
@@ -348,7 +397,7 @@ impl<'r> History<'r> {
 /// Returns `true` for a read that finds no row with some values, or that finds the highest number in use.
 fn is_test_for_absence(read: &Operation<'_>) -> bool {
     let DataAccess { terms, aggregates, .. } = &read.access;
-    terms.iter().all(|term| matches!(term, Term::Equal(_) | Term::Filter(_)))
+    terms.iter().all(|term| matches!(term, Term::Equal(..) | Term::Filter(_)))
         && (aggregates.contains_key("max")
             || read.finds_nothing() && aggregates.keys().all(|name| name == "count"))
 }

@@ -8,25 +8,29 @@
 use fencepost_scenarios::internal::job::{Condition, Difference, Harm, Mistake, Schedule};
 use fencepost_scenarios::storage::Storage;
 
+use super::access::Verb;
+use super::cycle::{History, Race};
 use crate::job::comparison::expiry::Expiry;
+use crate::job::comparison::hold::Hold;
 use crate::job::comparison::participation::committed;
 use crate::job::comparison::profile::Profile;
 use crate::job::comparison::trace::Trace;
-use crate::job::record::exchange::{Exchange, Server, commits};
+use crate::job::record::exchange::{Exchange, Server, commits, transaction_before};
 use crate::job::record::{A, B, Record};
 use crate::wire::Answer;
 
 /// Returns the mistake behind a trial's differences, or `None` if the requests show none. The condition
 /// decides which mistakes are possible.
 pub(crate) fn find_mistake(
-    record: &Record,
+    history: &History<'_>,
+    race: Option<Race<'_>>,
     profile: &Profile,
     schedule: Schedule,
     expiry: Option<&Expiry>,
     differences: &[Difference],
 ) -> Option<Mistake> {
     let trace = profile.trace(schedule);
-    let evidence = Evidence { record, profile, trace, stop: schedule.stop };
+    let evidence = Evidence { record: history.record, profile, trace, stop: schedule.stop, race };
     let repeats_call = differences
         .iter()
         .any(|difference| difference.storage == Storage::Http && difference.harm == Harm::Doubled);
@@ -36,9 +40,11 @@ pub(crate) fn find_mistake(
             // No fault was injected, so the locking itself is wrong. The first match wins: what an instance
             // was seen to do in the trial precedes what is only inferred from the shape of the job.
             (evidence.ignored_refusal().or_else(|| evidence.ignored_row_count(differences)))
+                .or_else(|| Some(ineffective_lock(history, race?)?.mistake))
                 .or_else(|| evidence.misplaced_release())
                 .or_else(|| evidence.mismatched_locks())
-                .or_else(|| evidence.early_read(differences))
+                .or_else(|| evidence.early_read())
+                .or_else(|| early_invalidation(history, race?))
                 .or_else(|| evidence.lacks_lock().then_some(Mistake::NoLock))
         }
         Condition::Expiry => {
@@ -65,6 +71,61 @@ struct Evidence<'e> {
     trace: &'e Trace,
     /// The index in that trace of the request before which A was paused.
     stop: Option<usize>,
+    race: Option<Race<'e>>,
+}
+
+/// A statement that was meant to lock the data of a race, and has locked nothing.
+pub(crate) struct IneffectiveLock {
+    /// The index of its exchange in the record.
+    pub(crate) index: usize,
+    pub(crate) mistake: Mistake,
+}
+
+/// Returns the last locking query up to the read of a race, if its lock has ended with it or covers no row.
+pub(crate) fn ineffective_lock(
+    history: &History<'_>,
+    Race { read, .. }: Race<'_>,
+) -> Option<IneffectiveLock> {
+    let exchanges = &history.record.exchanges;
+    let earlier = (0..=read.index).rev().map(|index| (index, &exchanges[index]));
+    // A lock before an earlier write or commit belongs to other work, such as a middleware's.
+    let mut same_work = earlier
+        .filter(|(_, sent)| sent.instance == read.sent.instance && sent.server.is_database())
+        .take_while(|(_, sent)| sent.id.fingerprint.starts_with("select"));
+    let (index, lock) = same_work
+        .find(|(_, sent)| sent.locks_rows() || sent.id.fingerprint.contains("advisory_xact_lock"))?;
+    let table = history
+        .operations
+        .iter()
+        .find(|operation| operation.index == index)
+        .map(|operation| &operation.access.place);
+    // `SKIP LOCKED` is meant to find nothing at times.
+    let matches_no_row =
+        lock.returned.as_ref().is_some_and(|returned| returned.count == 0) && !lock.names.contains("skip");
+    let mistake = match table {
+        Some(table) if matches_no_row && lock.locks_rows() => Mistake::LockOfNoRow(table.clone()),
+        _ if lock.summary.is_in_transaction || lock.is_error() => return None,
+        Some(table) if lock.locks_rows() => Mistake::LockWithoutTransaction(format!("FOR UPDATE on {table}")),
+        _ => {
+            Mistake::LockWithoutTransaction(lock.names.iter().find(|name| name.contains("advisory"))?.clone())
+        }
+    };
+    Some(IneffectiveLock { index, mistake })
+}
+
+/// Detects a key that one instance deletes before its commit, and that the other then fills from the old data.
+fn early_invalidation(history: &History<'_>, Race { read, write, act, .. }: Race<'_>) -> Option<Mistake> {
+    let deletes_key = |sent: &Exchange| {
+        let mut words = sent.text.split(' ');
+        sent.instance == write.sent.instance
+            && sent.granted < write.committed
+            && words.next().is_some_and(|command| ["DEL", "UNLINK"].contains(&&*command.to_uppercase()))
+            && words.any(|key| key == act.access.place)
+    };
+    let fills_cache =
+        read.sent.server.is_database() && (act.sent.server, act.access.verb) == (Server::Redis, Verb::Change);
+    (fills_cache && history.record.exchanges[write.index..].iter().any(deletes_key))
+        .then(|| Mistake::EarlyInvalidation(act.access.place.clone()))
 }
 
 /// Returns the key of a Redis lock, or else the statement that takes a lock.
@@ -74,14 +135,31 @@ fn lock_of(acquire: &Exchange) -> String {
 }
 
 impl Evidence<'_> {
+    /// Returns the locks of a trace, except those that it releases before the read of the race. Those protect
+    /// something else, such as a rate limiter.
+    fn locks<'t>(&self, trace: &'t Trace) -> impl Iterator<Item = &'t Hold> {
+        let read =
+            self.race.and_then(|race| trace.exchanges.iter().position(|sent| sent.id == race.read.sent.id));
+        trace.locks().filter(move |lock| lock.to.is_none_or(|end| Some(end) >= read))
+    }
+
     /// Returns the name of the job's first lock, if it has one.
     fn lock_name(&self) -> Option<String> {
-        self.profile.traces.iter().flat_map(Trace::locks).next().map(|lock| lock.name.clone())
+        self.profile.traces.iter().flat_map(|trace| self.locks(trace)).next().map(|lock| lock.name.clone())
     }
 
     /// Returns the first request with which an instance has got a lock.
     fn grant(&self, instance: usize) -> Option<&Exchange> {
-        self.record.of(instance).into_iter().find(|sent| self.profile.acquires.has_succeeded(sent))
+        let takes_lock = |sent: &Exchange| {
+            let mut traces = self.profile.traces.iter();
+            traces.any(|trace| {
+                self.locks(trace).any(|lock| trace.acquire(lock).id.fingerprint == sent.id.fingerprint)
+            })
+        };
+        self.record
+            .of(instance)
+            .into_iter()
+            .find(|sent| self.profile.acquires.has_succeeded(sent) && takes_lock(sent))
     }
 
     /// Returns `true` if a write of A has taken effect after its pause.
@@ -167,8 +245,7 @@ impl Evidence<'_> {
     /// Detects a lock that A had released before its pause, although one of its writes was not yet committed.
     fn misplaced_release(&self) -> Option<Mistake> {
         let (release, lock) = self
-            .trace
-            .locks()
+            .locks(self.trace)
             .filter_map(|lock| Some((lock.to?, lock)))
             .filter(|(release, _)| self.stop.is_some_and(|stop| *release < stop))
             .max_by_key(|(release, _)| *release)?;
@@ -200,6 +277,8 @@ impl Evidence<'_> {
             [Some(a), Some(b)] if lock_of(a) != lock_of(b) => {
                 Some(Mistake::DifferentLocks(lock_of(a), lock_of(b)))
             }
+            // One statement can claim different rows, and its answer then says which.
+            [Some(a), Some(b)] if a.server.is_database() && a.response != b.response => None,
             [Some(a), Some(b)] => {
                 // The second got the lock before the first had released it, as with a lock made of `GET` and
                 // `SET`.
@@ -224,25 +303,32 @@ impl Evidence<'_> {
         }
     }
 
-    /// Detects a job that reads the damaged table or key before it takes its lock, if A was paused before
-    /// that lock. A wrong link may come from a value that is too new, which no later read would mend.
-    fn early_read(&self, differences: &[Difference]) -> Option<Mistake> {
-        let takes_lock = |sent: &Exchange| self.profile.acquires.contains(sent) || sent.locks_rows();
-        let acquire = self
-            .trace
-            .exchanges
-            .iter()
-            .position(takes_lock)
-            .filter(|acquire| self.stop.is_none_or(|stop| stop <= *acquire))?;
-        let reads = self.trace.exchanges[..acquire].iter().filter(|sent| !self.profile.writes.contains(sent));
-        let words: Vec<_> =
-            reads.flat_map(|read| read.text.split([' ', ',', '"', '`', ';', '(', ')'])).collect();
-        differences
-            .iter()
-            .filter(|difference| !difference.is_link)
-            .map(|difference| difference.place.clone())
-            .find(|place| words.contains(&place.as_str()))
-            .map(Mistake::ReadBeforeLock)
+    /// Detects a lock that both instances take, and that the reader of the race takes only between its read and
+    /// the write that relies on it.
+    fn early_read(&self) -> Option<Mistake> {
+        let Race { read, act, .. } = self.race?;
+        let exchanges = &self.record.exchanges;
+        let is_lock = |sent: &Exchange| {
+            let locks_a_row = sent.locks_rows() && sent.summary.answer != Answer::Nothing;
+            self.profile.acquires.has_succeeded(sent) || locks_a_row && sent.summary.is_in_transaction
+        };
+        let is_shared = |lock: &Exchange| {
+            exchanges.iter().any(|other| {
+                other.instance != lock.instance && lock_of(other) == lock_of(lock) && is_lock(other)
+            })
+        };
+        // A row lock ends with its transaction.
+        let lasts = |lock: &Exchange| {
+            !lock.locks_rows()
+                || !act.sent.server.is_database()
+                || transaction_before(exchanges, act.index).any(|sent| std::ptr::eq(sent, lock))
+        };
+        let mut between = exchanges[..act.index].iter().skip(read.index + 1);
+        between
+            .any(|sent| {
+                sent.instance == read.sent.instance && is_lock(sent) && is_shared(sent) && lasts(sent)
+            })
+            .then(|| Mistake::ReadBeforeLock(read.access.place.clone()))
     }
 
     /// Returns `true` if no serial run takes anything that keeps a rival out, not even a row lock.

@@ -117,6 +117,7 @@ impl Tally {
             explanation,
             schedules,
             finding: finding.map(|finding| *finding),
+            is_moot: false,
         }
     }
 }

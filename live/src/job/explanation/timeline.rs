@@ -11,9 +11,11 @@ use std::time::Duration;
 use fencepost_scenarios::internal::job::{Event, EventKind};
 use fencepost_scenarios::quantity::written_duration;
 
+use super::Evidence;
+use super::cycle::Basis;
 use super::cycle::description::Highlights;
 use crate::job::comparison::profile::Profile;
-use crate::job::record::exchange::Exchange;
+use crate::job::record::exchange::{Exchange, commits, transaction_before};
 use crate::job::record::{A, Ending, Fault, Record, TimedFault, Timestamp};
 
 /// The steps that a long timeline keeps on each side of its start, a fault, an exit or a change of instance.
@@ -33,7 +35,17 @@ struct Step<'r> {
 }
 
 fn event(instance: usize, action: String, result: String, kind: EventKind) -> Event {
-    Event { time: Duration::ZERO, instance, action, result, kind, cycle_step: None }
+    Event {
+        time: Duration::ZERO,
+        instance,
+        action,
+        result,
+        kind,
+        cycle_step: None,
+        is_key: false,
+        stale_values: Vec::new(),
+        location: None,
+    }
 }
 
 /// Returns the event for a request. One that both takes a lock and writes counts as an acquire.
@@ -72,28 +84,73 @@ pub(crate) fn solo_timeline(exchanges: &[Exchange], profile: &Profile) -> Vec<Ev
 /// Returns a placeholder for `count` steps, with the time and the instance of the event `at`.
 fn omission(at: &Event, count: usize) -> Event {
     Event {
-        action: format!("({count} more steps)"),
-        result: String::new(),
-        kind: EventKind::Omission,
-        cycle_step: None,
-        ..at.clone()
+        time: at.time,
+        ..event(at.instance, format!("({count} more steps)"), String::new(), EventKind::Omission)
     }
 }
 
-/// Returns the timeline of a trial. It shows every request in `highlights`.
-pub(crate) fn timeline_of(record: &Record, profile: &Profile, highlights: &Highlights) -> Vec<Event> {
+/// Returns `true` if a transaction has begun before a request. The gate does not hold a `BEGIN`, so the record
+/// lacks it.
+fn follows_begin(exchanges: &[Exchange], index: usize) -> bool {
+    let sent = &exchanges[index];
+    let next =
+        exchanges[index + 1..].iter().find(|next| (next.node, next.session) == (sent.node, sent.session));
+    // Some PostgreSQL drivers end a lone statement with a separate message.
+    let is_lone = next.is_some_and(|next| next.id.fingerprint == "sync" && !next.summary.is_in_transaction);
+    sent.summary.is_in_transaction
+        && sent.server.is_database()
+        && transaction_before(exchanges, index).next().is_none()
+        && !["begin", "start"].iter().any(|word| sent.id.fingerprint.starts_with(word))
+        && !is_lone
+}
+
+/// Returns the timeline of a trial. It shows every request in `highlights`, and marks those that are `key`
+/// together with the start and the end of their transactions.
+pub(crate) fn timeline_of(
+    record: &Record,
+    profile: &Profile,
+    highlights: &Highlights,
+    key: &BTreeSet<usize>,
+    Evidence { basis, locations }: &Evidence,
+) -> Vec<Event> {
+    let exchanges = &record.exchanges;
+    let commits = commits(&Vec::from_iter(exchanges));
+    let starts: Vec<_> = key
+        .iter()
+        .map(|index| transaction_before(exchanges, *index).last().unwrap_or(&exchanges[*index]))
+        .collect();
     let mut steps = Vec::new();
-    for (index, exchange) in record.exchanges.iter().enumerate() {
+    for (index, exchange) in exchanges.iter().enumerate() {
         let Some(granted) = exchange.granted else { continue };
-        let event =
-            Event { cycle_step: highlights.get(&index).copied().flatten(), ..request(exchange, profile) };
+        if follows_begin(exchanges, index) {
+            let is_key = starts.iter().any(|start| std::ptr::eq(*start, exchange));
+            let begin = event(exchange.instance, "BEGIN".to_owned(), String::new(), EventKind::Request);
+            steps.push(Step { time: granted, event: Event { is_key, ..begin }, masked_text: None });
+        }
+        let event = Event {
+            cycle_step: highlights.get(&index).copied().flatten(),
+            is_key: key.iter().any(|key| *key == index || commits[*key] == Some(index)),
+            stale_values: match basis {
+                Basis::Read(answer) if answer.index == index => answer.values.clone(),
+                _ => Vec::new(),
+            },
+            location: locations.get(&index).filter(|_| key.contains(&index)).cloned(),
+            ..request(exchange, profile)
+        };
         let masked_text = Some(&exchange.masked_text);
         // A request that has waited for the other instance takes effect at its end. It appears twice: when it
         // begins to wait, and with its response if it gets one.
         let next = record.exchanges.get(index + 1).filter(|next| next.instance != exchange.instance);
         let has_waited = next.is_some_and(|next| exchange.ended.is_none() || next.granted < exchange.ended);
         if has_waited {
-            let waiting = Event { result: "waits".to_owned(), kind: EventKind::Request, ..event.clone() };
+            let is_key = event.is_key && exchange.ended.is_none();
+            let waiting = Event {
+                result: "waits".to_owned(),
+                kind: EventKind::Request,
+                is_key,
+                stale_values: Vec::new(),
+                ..event.clone()
+            };
             steps.push(Step { time: granted, event: waiting, masked_text });
         }
         let effective = if has_waited { exchange.ended } else { Some(granted) };
@@ -120,7 +177,8 @@ pub(crate) fn timeline_of(record: &Record, profile: &Profile, highlights: &Highl
             }
             Fault::Resume => ("resumes".to_owned(), EventKind::Fault),
         };
-        steps.push(Step { time: *time, event: event(A, action, String::new(), kind), masked_text: None });
+        let event = Event { is_key: kind == EventKind::Loss, ..event(A, action, String::new(), kind) };
+        steps.push(Step { time: *time, event, masked_text: None });
     }
     for (instance, participant) in record.instances.iter().enumerate() {
         let Some((ending, time)) = &participant.ending else { continue };
@@ -131,7 +189,10 @@ pub(crate) fn timeline_of(record: &Record, profile: &Profile, highlights: &Highl
             ending.describe()
         };
         let action = participant.refusal.as_ref().map_or(action, |text| format!("responds with {text}"));
-        let event = event(instance, action, String::new(), EventKind::Exit);
+        let event = Event {
+            is_key: *ending == Ending::Killed,
+            ..event(instance, action, String::new(), EventKind::Exit)
+        };
         steps.push(Step { time: *time, event, masked_text: None });
     }
     steps.sort_by_key(|step| step.time);
@@ -142,8 +203,9 @@ pub(crate) fn timeline_of(record: &Record, profile: &Profile, highlights: &Highl
         .keys()
         .flat_map(|index| [record.exchanges[*index].granted, record.exchanges[*index].ended])
         .collect();
-    let essential =
-        (0..steps.len()).filter(|index| highlighted_times.contains(&Some(steps[*index].time))).collect();
+    let essential = (0..steps.len())
+        .filter(|index| steps[*index].event.is_key || highlighted_times.contains(&Some(steps[*index].time)))
+        .collect();
     shortened(with_relative_times(steps), essential)
 }
 
@@ -156,7 +218,12 @@ fn with_relative_times(steps: Vec<Step<'_>>) -> Vec<Event> {
 /// Folds each series of equal requests by one instance into its first step, with a count. A request that has
 /// an effect or belongs to the cycle is never folded.
 fn folded(steps: Vec<Step<'_>>) -> Vec<Step<'_>> {
-    let is_plain = |step: &Step<'_>| step.event.kind == EventKind::Request && step.event.cycle_step.is_none();
+    let is_plain = |step: &Step<'_>| {
+        step.event.kind == EventKind::Request
+            && step.event.cycle_step.is_none()
+            && !step.event.is_key
+            && step.masked_text.is_some()
+    };
     let series = steps.chunk_by(|first, second| {
         first.masked_text == second.masked_text
             && first.event.instance == second.event.instance

@@ -7,16 +7,19 @@
 //! Check   SELECT 1 FROM users WHERE email = $1
 //! Fix     CREATE UNIQUE INDEX users_email_once ON users (email)
 //!
+//! Check   SELECT 1 FROM subscriptions WHERE customer_id = $1 AND status = 'active'
+//! Fix     CREATE UNIQUE INDEX … ON subscriptions (customer_id) WHERE (status = 'active')
+//!
 //! Check   SELECT 1 FROM bookings WHERE room = $1 AND starts < $2 AND ends > $3
 //! Fix     ALTER TABLE bookings ADD CONSTRAINT bookings_no_overlap
 //!         EXCLUDE USING gist (room WITH =, tsrange(starts, ends) WITH &&)
 //! ```
 
-use fencepost_scenarios::internal::job::Anomaly;
+use fencepost_scenarios::internal::job::{Anomaly, Job};
 
 use super::candidates::Candidate;
 use crate::job::explanation::access::{DataAccess, Term};
-use crate::job::explanation::cycle::Operation;
+use crate::job::explanation::cycle::{History, Operation, Race};
 use crate::job::record::exchange::{Server, words_of};
 use crate::job::record::patch::Patch;
 use crate::job::record::state::{Cell, Row, State};
@@ -32,17 +35,48 @@ struct Constraint {
     error: &'static str,
 }
 
-/// Returns the constraint that refuses a second row for which `check` would have found the first, or `None`
-/// if the check has no form that the server can enforce.
-pub(crate) fn constraint_for(check: &Operation<'_>, anomaly: Anomaly, state: &State) -> Option<Candidate> {
-    let DataAccess { table, place, terms, aggregates, .. } = &check.access;
+/// Returns `true` if a value comes from the job's command or request, or from a row that it has read before the
+/// check. It then differs from call to call.
+fn is_input(value: &str, check: &Operation<'_>, history: &History<'_>, job: &Job) -> bool {
+    let earlier =
+        history.record.exchanges[..check.index].iter().filter(|sent| sent.instance == check.sent.instance);
+    let read = earlier.flat_map(|sent| &sent.returned).flat_map(|returned| returned.rows.iter().flatten());
+    let sent = job.request.iter().flat_map(|request| [&request.path, &request.body]);
+    let wanted: Vec<_> = words_of(value).collect();
+    let has_value = |text: &String| {
+        Vec::from_iter(words_of(text)).windows(wanted.len().max(1)).any(|words| words == wanted)
+    };
+    read.chain(sent).chain([&job.command]).any(has_value)
+}
+
+/// Returns the constraint that refuses a second row for which the read of a race would have found the first, or
+/// `None` if that check has no form that the server can enforce.
+pub(super) fn constraint_for(
+    Race { read: check, anomaly, .. }: Race<'_>,
+    history: &History<'_>,
+    job: &Job,
+) -> Option<Candidate> {
+    let (DataAccess { table, place, terms, aggregates, .. }, state) = (&check.access, &history.record.state);
+    let varies = |term: &Term| matches!(term, Term::Equal(_, value) if is_input(value, check, history, job));
+    // In the key, a status would also forbid a second row with any other status, such as a second cancellation.
+    // As a filter, a mistaken one only protects fewer rows.
+    let may_be_constant = |term: &Term| term.is_word() && !varies(term);
+    let has_other_key = terms.iter().any(|term| matches!(term, Term::Equal(..)) && !may_be_constant(term))
+        || aggregates.contains_key("max");
     // Keys are the columns in which two rows collide, filters select the rows to which the rule applies, and
     // bounds may describe a range.
-    let (mut keys, mut filters, mut bounds) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut keys, mut filters, mut bounds, mut has_doubtful_key) =
+        (Vec::new(), Vec::new(), Vec::new(), false);
     for term in terms {
         match term {
-            Term::Equal(key) => keys.push(key.as_str()),
-            Term::Filter(sql) => filters.push(sql.as_str()),
+            Term::Equal(column, value) if has_other_key && may_be_constant(term) => {
+                filters.push(format!("{column} = {value}"))
+            }
+            Term::Equal(key, _) => {
+                keys.push(key.as_str());
+                has_doubtful_key |= term.is_word() || !varies(term);
+            }
+            Term::Filter(sql) => filters.push(sql.clone()),
             other => bounds.push(other),
         }
     }
@@ -64,8 +98,8 @@ pub(crate) fn constraint_for(check: &Operation<'_>, anomaly: Anomaly, state: &St
         let add = vec![format!("CREATE UNIQUE INDEX {name} ON {table} ({}){filter}", keys.join(", "))];
         Constraint {
             change: format!(
-                "If {place} must never have two such rows with the same {}, add a unique constraint.",
-                keys.join(" and ")
+                "If {place} must never have two such rows with the same {}, add a unique index.",
+                keys.join(" and ").replace(['"', '`'], "")
             ),
             add,
             remove,
@@ -88,16 +122,23 @@ pub(crate) fn constraint_for(check: &Operation<'_>, anomaly: Anomaly, state: &St
             error: "SQLSTATE 23P01",
         }
     };
-    let proviso = if filters.is_empty() {
-        ""
-    } else {
-        " Remove from its WHERE clause any term whose value differs between callers."
-    };
+    // A number can be a status too, and nothing in one run tells that from an ID.
+    let is_conditional = keys.len() > 1 && has_doubtful_key;
+    let provisos = [
+        is_conditional.then_some(
+            " It applies to every value of each column. If the rule holds for only one value, such as a status, move that term to the \
+             WHERE clause of a partial index.",
+        ),
+        (!filters.is_empty()).then_some(" If a value in its WHERE clause differs between callers, index that column instead."),
+    ];
     let consequence = format!(
-        "Catch the error of the second insert ({error}), and run the check again. The audit cannot tell such a rule from a limit \
-         that happens to be 1 in the prepared data.{proviso}"
+        "Catch that error ({error}), and run the check again.{}",
+        String::from_iter(provisos.into_iter().flatten())
     );
-    Some(Candidate::new(&change, add.clone(), &consequence, Patch::Constraint { add, remove }))
+    Some(Candidate {
+        is_conditional,
+        ..Candidate::new(&change, add.clone(), &consequence, Patch::Constraint { add, remove })
+    })
 }
 
 /// Returns an expression such as `tsrange(starts, ends)` for the range that a check for an overlap tests, or

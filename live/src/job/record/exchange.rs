@@ -13,6 +13,7 @@
 //! ```
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use fencepost_scenarios::internal::shorten;
 use fencepost_scenarios::storage::Storage;
@@ -21,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use super::mask::{Mask, pattern};
 use super::state::Place;
 use super::{Timestamp, now};
+use crate::wire::returned::Returned;
 use crate::wire::{self, Access, Answer, Request, Response, Role, Summary};
 
 /// The lengths, in characters, to which texts are shortened, so that a large payload does not fill the
@@ -125,6 +127,9 @@ pub(crate) struct Exchange {
     pub(crate) ended: Option<Timestamp>,
     pub(crate) response: String,
     pub(crate) summary: Summary,
+    /// The rows of its last query. They only explain a verdict, so recordings do without them.
+    #[serde(skip)]
+    pub(crate) returned: Option<Arc<Returned>>,
     /// Whether the server ran nothing, and expects the request in another form, as after an `EVALSHA` of a
     /// script that it has not cached.
     pub(crate) is_preliminary: bool,
@@ -197,6 +202,7 @@ impl Exchange {
             ended: None,
             response: String::new(),
             summary: Summary::default(),
+            returned: None,
             is_preliminary: false,
             is_abandoned: false,
             loses_response: false,
@@ -209,6 +215,7 @@ impl Exchange {
         self.response += if self.response.is_empty() { "" } else { "; " };
         self.response += &shorten(&response.text, RESPONSE_WIDTH);
         self.summary.merge(response.summary);
+        self.returned = response.returned.clone().or(self.returned.take());
         self.is_preliminary |= response.is_preliminary;
         self.ended = self.awaited.is_empty().then(now);
     }

@@ -13,9 +13,12 @@ pub(crate) enum Patch {
     /// such as `FOR UPDATE` to some reads. A transaction that the job would not have opened lasts until the
     /// job commits one or ends.
     Transaction { starts: BTreeSet<String>, opening: Vec<String>, suffixes: BTreeMap<String, String> },
+    /// Runs the `opening` statements, which take a session's lock, on the job's connection before the first of the
+    /// `starts`, and `closing` when the instance ends. If they end a transaction, it is begun again as the job did.
+    SessionLock { starts: BTreeSet<String>, opening: Vec<String>, closing: String },
     /// Runs `sql`, which takes a lock, on a connection of its own before the first of the `starts`. The
     /// connection is closed when the instance ends.
-    SessionLock { starts: BTreeSet<String>, sql: String },
+    SideLock { starts: BTreeSet<String>, sql: String },
     /// Adds a constraint with the statements `add`. The statement `remove` drops it again before the next
     /// patch.
     Constraint { add: Vec<String>, remove: String },

@@ -59,8 +59,10 @@ fn judged(job: &KnownJob, prunes: bool, only: Option<Schedule>) -> JobAudit {
     if let Some((finding, search_result)) =
         audit.failure().and_then(|result| result.finding.as_ref()).zip(search_result)
     {
-        audit.fixes =
-            candidates_for(finding, &search_result).into_iter().map(|candidate| candidate.fix).collect();
+        audit.fixes = candidates_for(&audit.job, finding, &search_result, Default::default())
+            .into_iter()
+            .map(|candidate| candidate.fix)
+            .collect();
     }
     audit
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use fencepost_scenarios::internal::job::{Condition, Difference, Finding, Harm, Setting};
 
-use super::{Scope, Search};
+use super::{FailedRun, Scope, Search};
 use crate::job::comparison::crash::crash_of;
 use crate::job::comparison::judge;
 use crate::job::comparison::participation::{has_left_work, writes};
@@ -216,7 +216,8 @@ impl Search<'_> {
         };
         let may_heal = is_undone && is_pending && !trial.notes.is_stuck;
         if !matches!(verdict, Verdict::Serializable(_)) {
-            self.suspects.insert(schedule.to_string(), record.clone());
+            let run = FailedRun { experiment: experiment.clone(), record: record.clone() };
+            self.suspects.insert(schedule.to_string(), run);
         }
         Ok(JudgedTrial { outcome: outcome_of(verdict, trial, &self.profile, experiment), may_heal })
     }

@@ -225,6 +225,7 @@ impl Decoder for Calls {
         let summary = Summary { answer: Answer::Yes, is_row_count: true, is_in_transaction: false };
         let response = |parsed: Parsed| {
             Some(Response {
+                returned: None,
                 id: self.pending.pop_front()?,
                 text: parsed.start,
                 is_preliminary: false,

@@ -35,7 +35,9 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) struct Turn {
     /// Whether the instance has ended, which makes the owed requests due.
     is_over: AtomicBool,
-    /// The connection that holds the lock of [`Patch::SessionLock`].
+    /// Whether one of its connections has taken the lock of [`Patch::SessionLock`].
+    has_session_lock: AtomicBool,
+    /// The connection that holds the lock of [`Patch::SideLock`].
     lock_session: Mutex<Option<TcpStream>>,
 }
 
@@ -78,7 +80,9 @@ impl Relays {
     pub(crate) fn start(patch: &Patch, servers: &Servers) -> io::Result<Option<Relays>> {
         let (server, node) = match patch {
             Patch::LateRelease { .. } => (Server::Redis, REDIS_NODE),
-            Patch::Transaction { .. } | Patch::SessionLock { .. } => (servers.database, DATABASE_NODE),
+            Patch::Transaction { .. } | Patch::SessionLock { .. } | Patch::SideLock { .. } => {
+                (servers.database, DATABASE_NODE)
+            }
             Patch::Constraint { .. } | Patch::IdempotencyKey => return Ok(None),
         };
         let mut relays = Relays { ports: servers.ports.clone(), lanes: Vec::new(), listeners: Vec::new() };

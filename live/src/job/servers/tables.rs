@@ -18,6 +18,7 @@
 mod copy;
 pub(crate) mod mysql;
 pub(crate) mod postgres;
+mod second_row;
 mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,6 +37,7 @@ use crate::process::{Error, Result};
 use crate::server::Cluster;
 
 pub(crate) use self::copy::SavedState;
+pub(crate) use self::second_row::RowCopy;
 pub(crate) use self::watch::Watch;
 
 /// The largest number of rows that a run may change. Each changed row is kept in memory and compared, in

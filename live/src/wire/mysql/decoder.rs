@@ -1,10 +1,12 @@
 //! Pairs each command with its response.
 
 use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
 
 use super::packet::capability::{DEPRECATE_EOF, OPAQUE, PROTOCOL_41, QUERY_ATTRIBUTES};
 use super::packet::{Fields, Value, take};
 use super::reply::{Expected, Reply, Table};
+use crate::wire::returned::{Returned, UNREAD};
 use crate::wire::sql::{Activity, Dialect, Kind, Statement, WIDTH, statements};
 use crate::wire::{Answer, Decoder, Request, Response, Summary, shorten};
 
@@ -156,6 +158,7 @@ impl Connection {
                 text: describe(&reply),
                 is_preliminary: false,
                 summary,
+                returned: returned(&reply).map(Arc::new),
             }));
         }
         Some(())
@@ -193,6 +196,14 @@ fn summarise(reply: &Reply) -> Summary {
     if reply.error.is_some() { Summary { answer: Answer::Error, ..summary } } else { summary }
 }
 
+fn returned(reply: &Reply) -> Option<Returned> {
+    let table = reply.tables.iter().rfind(|table| !table.columns.is_empty())?;
+    let columns = table.columns.iter().map(|column| column.name.clone()).collect();
+    let mut returned = Returned { columns, ..Returned::default() };
+    table.rows.iter().for_each(|row| returned.add(|| row.clone()));
+    Some(returned)
+}
+
 fn describe(reply: &Reply) -> String {
     let rows = |count: u64| format!("{count} row{}", if count == 1 { "" } else { "s" });
     let result = |table: &Table| match (
@@ -200,7 +211,9 @@ fn describe(reply: &Reply) -> String {
         table.rows.first().and_then(|row| row.first()),
     ) {
         (Some(count), _) => format!("OK, {}", rows(count)),
-        (None, Some(value)) if !value.is_empty() => format!("{value} ({})", rows(table.rows.len() as u64)),
+        (None, Some(value)) if !value.is_empty() && value != UNREAD => {
+            format!("{value} ({})", rows(table.rows.len() as u64))
+        }
         (None, _) => rows(table.rows.len() as u64),
     };
     let error = reply.error.iter().map(|(code, message)| format!("ERROR {code}: {message}"));

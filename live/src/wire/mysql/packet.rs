@@ -1,5 +1,7 @@
 //! The framing and the fields of packets.
 
+use crate::wire::returned::UNREAD;
+
 /// The length of a packet whose payload continues in the next one.
 pub(super) const CONTINUED: usize = 0xff_ffff;
 
@@ -114,7 +116,7 @@ impl Value {
         match self {
             Self::Null => "NULL".to_owned(),
             Self::Number(text) | Self::Text(text) => text,
-            Self::Unread => String::new(),
+            Self::Unread => UNREAD.to_owned(),
         }
     }
 

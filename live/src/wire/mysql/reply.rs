@@ -30,7 +30,7 @@ pub(super) enum Expected {
 #[derive(Debug, Default)]
 pub(crate) struct Table {
     pub(crate) columns: Vec<Column>,
-    /// The values as text. A row of a prepared statement has only its first.
+    /// The values as text.
     pub(crate) rows: Vec<Vec<String>>,
     /// The row count of a statement that returns no rows.
     pub(crate) affected: Option<u64>,
@@ -40,7 +40,6 @@ pub(crate) struct Table {
 
 #[derive(Debug)]
 pub(crate) struct Column {
-    #[cfg(test)]
     pub(crate) name: String,
     kind: u64,
     flags: u64,
@@ -54,14 +53,9 @@ impl Column {
 
     fn parse(mut fields: Fields) -> Option<Self> {
         // The catalogue, the database, two names of the table and two of the column.
-        let _names: Vec<_> = (0..6).map(|_| fields.string()).collect::<Option<_>>()?;
+        let mut names: Vec<_> = (0..6).map(|_| fields.string()).collect::<Option<_>>()?;
         fields.bytes(7)?;
-        Some(Self {
-            #[cfg(test)]
-            name: _names[4].clone(),
-            kind: fields.int(1)?,
-            flags: fields.int(2)?,
-        })
+        Some(Self { name: names.swap_remove(4), kind: fields.int(1)?, flags: fields.int(2)? })
     }
 }
 
@@ -162,14 +156,16 @@ impl Reply {
     fn binary_row(&self, mut fields: Fields) -> Option<Vec<Value>> {
         let columns = &self.current.columns;
         // The rows of a cursor come without their columns.
-        let Some(first) = columns.first() else { return Some(Vec::new()) };
+        if columns.is_empty() {
+            return Some(Vec::new());
+        }
+        let nulls = fields.bytes((columns.len() as u64 + 2).div_ceil(8))?;
         // The bitmap of nulls starts at its third bit.
-        let is_null = fields.bytes((columns.len() as u64 + 2).div_ceil(8))?[0] & 0b100 != 0;
-        Some(vec![if is_null {
-            Value::Null
-        } else {
-            fields.binary_value(first.kind, first.flags & UNSIGNED != 0)?
-        }])
+        let value = |(bit, column): (usize, &Column)| match nulls[bit / 8] >> (bit % 8) & 1 {
+            1 => Some(Value::Null),
+            _ => fields.binary_value(column.kind, column.flags & UNSIGNED != 0),
+        };
+        (2..).zip(columns).map(value).collect()
     }
 }
 

@@ -2,13 +2,18 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::mem;
+use std::sync::Arc;
 
 use super::message::{Fields, Malformed, error_field, take};
+use super::result::ResultReader;
+use crate::wire::returned::Returned;
 use crate::wire::sql::{self, Activity, Dialect, Kind, Statement, WIDTH};
 use crate::wire::{Answer, Decoder, Request, Response, Summary, shorten, uuid};
 
 /// The codes of `SSLRequest` and `GSSENCRequest`, to which the server responds with a single byte.
 const NEGOTIATIONS: [i32; 2] = [80_877_103, 80_877_104];
+/// The identifier of `uuid` in `pg_type`.
+const UUID: i32 = 2950;
 
 #[derive(Default)]
 pub(crate) struct Connection {
@@ -39,6 +44,8 @@ pub(crate) struct Connection {
     repeats_sync: bool,
     first_value: Option<String>,
     results: Vec<String>,
+    result_reader: ResultReader,
+    returned: Option<Returned>,
     summary: Summary,
 }
 
@@ -111,10 +118,14 @@ impl Connection {
                 self.has_started = true;
                 self.pending.push_back((None, Ending::Query));
             }
-            b'Q' => self.batch.extend(statements(&fields.string()?, &[])),
+            b'Q' => {
+                self.result_reader.parse("");
+                self.batch.extend(statements(&fields.string()?, &[]));
+            }
             b'F' => self.batch.extend(statements(&format!("CALL function_{}", fields.i32()?), &[])),
             b'P' => {
                 let (name, sql, count) = (fields.string()?, fields.string()?, fields.count()?);
+                self.result_reader.parse(&name);
                 self.prepared.insert(name, (sql, (0..count).map(|_| fields.i32()).collect::<Option<_>>()?));
             }
             b'B' => {
@@ -129,6 +140,8 @@ impl Connection {
                 let parameters =
                     values.map(|(index, value)| parameter(value, binary_type(index).copied())).collect();
                 self.portals.insert(portal, (sql, parameters));
+                let count = fields.count().unwrap_or_default();
+                self.result_reader.bind(&name, (0..count).map_while(|_| fields.count()).collect());
             }
             b'E' => self.batch.extend(match self.portals.get(&fields.string()?) {
                 Some((sql, parameters)) => statements(sql, parameters),
@@ -180,12 +193,14 @@ impl Connection {
                     is_in_transaction: !is_final || matches!(body[..], [b'T' | b'E']),
                     ..mem::take(&mut self.summary)
                 };
+                let returned = self.returned.take().map(Arc::new);
                 if let Some((Some(id), _)) = self.pending.pop_front() {
                     responses.push(Response {
                         id,
                         text: shorten(&text, WIDTH),
                         is_preliminary: false,
                         summary,
+                        returned,
                     });
                 }
             }
@@ -196,8 +211,21 @@ impl Connection {
     /// Returns `true` if the message ends a response.
     fn note_received(&mut self, kind: u8, body: &[u8]) -> Option<bool> {
         match kind {
-            b'D' if self.first_value.is_none() => {
-                self.first_value = Fields(body).values()?.first().map(|&value| column(value));
+            // A client that leaves the types of the parameters open may still send them in binary form.
+            b't' => {
+                let mut fields = Fields(body);
+                let types = (0..fields.count()?).map(|_| fields.i32()).collect::<Option<Vec<_>>>()?;
+                let statement = self.prepared.get_mut(self.result_reader.statement());
+                if let Some((_, known)) = statement.filter(|(_, known)| known.is_empty()) {
+                    *known = types;
+                }
+            }
+            b'T' => self.result_reader.describe(Fields(body)),
+            b'D' => {
+                self.result_reader.add_row(Fields(body));
+                if self.first_value.is_none() {
+                    self.first_value = Fields(body).values()?.first().map(|&value| column(value));
+                }
             }
             // A portal that has reached the client's row limit has no command tag.
             b'C' | b's' => {
@@ -212,11 +240,16 @@ impl Connection {
                     }
                     _ => {}
                 }
+                let result = self.result_reader.finish();
+                if result.count > 0 || tag.starts_with("SELECT") {
+                    self.returned = Some(result);
+                }
                 let value = self.first_value.take().filter(|value| !value.is_empty());
                 self.results.push(value.map_or(tag.clone(), |value| format!("{value} ({tag})")));
             }
             b'E' => {
                 let severity = error_field(body, b'S');
+                self.result_reader.finish();
                 (self.first_value, self.summary.answer) = (None, Answer::Error);
                 self.results.push(format!("{severity}: {}", error_field(body, b'M')));
                 // The server closes the connection instead of becoming ready.
@@ -234,23 +267,49 @@ pub(super) fn statements(text: &str, parameters: &[Option<String>]) -> Vec<State
     sql::statements(Dialect::Postgres, text, parameters)
 }
 
-fn as_text(value: &[u8]) -> Option<&str> {
+pub(super) fn as_text(value: &[u8]) -> Option<&str> {
     str::from_utf8(value).ok().filter(|text| !text.contains(char::is_control))
 }
 
 /// Returns a parameter as a literal, or `None` if it is in a binary form that is not known.
 fn parameter(value: Option<&[u8]>, binary_type: Option<i32>) -> Option<String> {
     let Some(value) = value else { return Some("NULL".to_owned()) };
-    // The identifiers are those in `pg_type`.
-    Some(match binary_type {
-        Some(16) => (value != [0]).to_string(),
-        Some(20) => i64::from_be_bytes(value.try_into().ok()?).to_string(),
-        Some(21) => i16::from_be_bytes(value.try_into().ok()?).to_string(),
-        Some(23) => i32::from_be_bytes(value.try_into().ok()?).to_string(),
-        Some(701) => f64::from_be_bytes(value.try_into().ok()?).to_string(),
-        Some(2950) => format!("'{}'", uuid(u128::from_be_bytes(value.try_into().ok()?))),
-        _ => format!("'{}'", as_text(value)?.replace('\'', "''")),
+    match binary_type.and_then(|type_id| binary_value(value, type_id)) {
+        Some(uuid) if binary_type == Some(UUID) => Some(format!("'{uuid}'")),
+        None => Some(format!("'{}'", as_text(value)?.replace('\'', "''"))),
+        number => number,
+    }
+}
+
+/// Returns the text of a Boolean, a number or a UUID in binary form. `type_id` is the type's in `pg_type`.
+pub(super) fn binary_value(value: &[u8], type_id: i32) -> Option<String> {
+    Some(match type_id {
+        16 => (value != [0]).to_string(),
+        20 => i64::from_be_bytes(value.try_into().ok()?).to_string(),
+        21 => i16::from_be_bytes(value.try_into().ok()?).to_string(),
+        23 => i32::from_be_bytes(value.try_into().ok()?).to_string(),
+        701 => f64::from_be_bytes(value.try_into().ok()?).to_string(),
+        1700 => numeric(Fields(value))?,
+        UUID => uuid(u128::from_be_bytes(value.try_into().ok()?)),
+        _ => return None,
     })
+}
+
+/// Returns the text of a `numeric`, which is sent as groups of four digits. It is `None` for NaN and infinity.
+fn numeric(mut fields: Fields) -> Option<String> {
+    let (count, weight, sign, scale) =
+        (fields.count()?, fields.count()? as i16, fields.count()?, fields.count()?);
+    let groups: Vec<usize> = (0..count).map(|_| fields.count()).collect::<Option<_>>()?;
+    // The weight is the power of 10,000 of the first group.
+    let group = |power: i32| {
+        let index = usize::try_from(i32::from(weight) - power).ok();
+        format!("{:04}", index.and_then(|index| groups.get(index)).unwrap_or(&0))
+    };
+    let whole: String = (0..=i32::from(weight)).rev().map(group).collect();
+    let fraction: String = (1..=scale.div_ceil(4) as i32).map(|place| group(-place)).collect();
+    let sign = [(0, ""), (0x4000, "-")].into_iter().find(|(code, _)| *code == sign)?.1;
+    let point = if scale > 0 { "." } else { "" };
+    Some(format!("{sign}{:0>1}{point}{}", whole.trim_start_matches('0'), &fraction[..scale]))
 }
 
 /// Returns the text of a column. Of the binary forms, only a Boolean is recognisable without its type.
@@ -262,4 +321,14 @@ fn column(value: Option<&[u8]>) -> String {
         Some(value) => as_text(value).unwrap_or_default(),
     }
     .to_owned()
+}
+
+#[test]
+fn a_binary_numeric_is_read_with_its_scale() {
+    let read =
+        |words: &[i16]| binary_value(&Vec::from_iter(words.iter().flat_map(|word| word.to_be_bytes())), 1700);
+    assert_eq!(read(&[3, 1, 0, 2, 12, 345, 5000]).unwrap(), "120345.50");
+    assert_eq!(read(&[1, -2, 0x4000, 5, 7000]).unwrap(), "-0.00007");
+    assert_eq!(read(&[1, 1, 0, 0, 2]).unwrap(), "20000");
+    assert_eq!(read(&[0, 0, 0, 0]).unwrap(), "0");
 }

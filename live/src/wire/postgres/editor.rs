@@ -8,6 +8,7 @@ use crate::wire::Editor;
 #[derive(Default)]
 pub(crate) struct Messages {
     has_started: bool,
+    has_quit: bool,
     sent: Vec<u8>,
     /// The edited messages of a request that has not ended.
     batch: Vec<u8>,
@@ -31,8 +32,10 @@ impl Editor for Messages {
             let body = match kind {
                 b'Q' => edited(&body, 0, edit).unwrap_or(body),
                 b'P' => edited(&body, 1, edit).unwrap_or(body),
-                // The session must last until the added statements have run.
-                b'X' => continue,
+                b'X' => {
+                    self.has_quit = true;
+                    continue;
+                }
                 _ => body,
             };
             self.batch.extend(frame(kind, &body));
@@ -41,6 +44,10 @@ impl Editor for Messages {
             }
         }
         complete
+    }
+
+    fn has_quit(&self) -> bool {
+        self.has_quit
     }
 
     /// A simple query would destroy the client's unnamed statement.

@@ -248,7 +248,13 @@ impl Decoder for Resp {
                 let code = PRELIMINARY.into_iter().find(is_error);
                 let text = code.map_or_else(|| frame.to_string(), str::to_owned);
                 let summary = Summary { answer: frame.answer(), ..Summary::default() };
-                responses.push(Response { id, text, is_preliminary: code.is_some(), summary });
+                responses.push(Response {
+                    id,
+                    text,
+                    is_preliminary: code.is_some(),
+                    summary,
+                    returned: None,
+                });
             }
         }
         responses

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::{Halt, QUIET, Run, Until};
+use super::{Deferral, Halt, QUIET, Run, Until};
 use crate::Error;
 use crate::job::execution::client::ending_of;
 use crate::job::execution::idle::SETTLING_TIMES_MAX;
@@ -34,6 +34,31 @@ impl Run<'_, '_> {
     /// Starts an instance if necessary, and grants its requests one at a time until it reaches `until` or
     /// halts for another reason.
     pub(crate) fn advance(&mut self, index: usize, until: Until<'_>) -> Result<Halt, Abort> {
+        let halt = self.grant_until(index, until)?;
+        // A deferred request goes on once the other instance has done all that it can.
+        self.deferral
+            .take_if(|deferral| deferral.is_reached && deferral.instance != index && halt != Halt::Arrived);
+        Ok(halt)
+    }
+
+    /// Returns `true` if a held request must wait for the other instance.
+    fn is_deferred(&mut self, held: &Exchange) -> bool {
+        let is_it = |deferral: &&mut Deferral| (deferral.instance, &deferral.id) == (held.instance, &held.id);
+        self.deferral.as_mut().filter(is_it).map(|deferral| deferral.is_reached = true).is_some()
+    }
+
+    /// Takes the stacks at a held request, if this run is for that. Fails if that has ended its process.
+    fn sample_stacks(&mut self, held: &Exchange) -> Result<(), Abort> {
+        let super::Instance { client, host, .. } = &self.instances[held.instance];
+        let Some((sampler, host)) = self.testbed.sampler.as_mut().zip(host.as_ref()) else { return Ok(()) };
+        let port = self.testbed.servers.ports[*client][held.node];
+        match sampler.sample((held.instance, held.id.clone()), &host.process, port) {
+            true => Ok(()),
+            false => Err(Abort::Limit("was ended for its stacks".to_owned(), Vec::new())),
+        }
+    }
+
+    fn grant_until(&mut self, index: usize, until: Until<'_>) -> Result<Halt, Abort> {
         self.start(index)?;
         let gate = Arc::clone(&self.gate);
         // The index of the exchange that was granted last, until its end has been seen.
@@ -88,6 +113,10 @@ impl Run<'_, '_> {
                 }
                 let exchange = exchange.clone();
                 drop(log);
+                if self.is_deferred(&exchange) {
+                    return Ok(Halt::Blocked(Wait::Row));
+                }
+                self.sample_stacks(&exchange)?;
                 self.testbed.listen_for(&exchange)?;
                 last_granted = Some(next);
                 gate.grant(next);

@@ -29,7 +29,6 @@ pub(crate) struct Blueprint<'a> {
     is_equal: bool,
     refuses_tls_in_url: bool,
     patch: Option<Patch>,
-    derives_keys: bool,
 }
 
 impl<'a> Testbed<'a> {
@@ -47,7 +46,6 @@ impl<'a> Testbed<'a> {
             refuses_tls_in_url: self.refuses_tls_in_url,
             // A constraint is part of the data.
             patch: self.patch.clone().filter(|patch| !matches!(patch, Patch::Constraint { .. })),
-            derives_keys: self.servers.derives_keys(),
         })
     }
 
@@ -57,18 +55,8 @@ impl<'a> Testbed<'a> {
         operator: &'a Operator<'a>,
         secrets: &'a mut Secrets,
     ) -> Result<Testbed<'a>, Error> {
-        let Blueprint {
-            job,
-            guard,
-            data,
-            mask,
-            pace,
-            identities,
-            is_equal,
-            refuses_tls_in_url,
-            patch,
-            derives_keys,
-        } = blueprint;
+        let Blueprint { job, guard, data, mask, pace, identities, is_equal, refuses_tls_in_url, patch } =
+            blueprint;
         let mut testbed = Testbed {
             mask: *mask,
             pace: *pace,
@@ -86,9 +74,8 @@ impl<'a> Testbed<'a> {
         });
         testbed.serial(&Order::of(&programs), Purpose::Compare).map_err(Abort::into_error)?;
 
-        testbed.servers.derive_keys(*derives_keys);
         if let Some(patch) = patch {
-            testbed.apply(patch, *derives_keys)?;
+            testbed.apply(patch)?;
         }
         Ok(testbed)
     }

@@ -11,9 +11,8 @@ use crate::job::servers::tables::{QueryError, Tables};
 use crate::process::Context;
 
 impl Testbed<'_> {
-    /// Replaces the current patch. With `has_key`, the endpoints also treat each call as if it had an
-    /// idempotency key.
-    pub(crate) fn apply(&mut self, patch: &Patch, has_key: bool) -> Result<(), Error> {
+    /// Replaces the current patch.
+    pub(crate) fn apply(&mut self, patch: &Patch) -> Result<(), Error> {
         let relays = Relays::start(patch, &self.servers).context("start a relay")?;
         for port in relays.iter().flat_map(|relays| relays.ports.concat()) {
             self.guard.admit_port(port);
@@ -23,7 +22,7 @@ impl Testbed<'_> {
             self.services = Default::default();
         }
         self.relays = relays;
-        self.servers.derive_keys(has_key);
+        self.servers.derive_keys(matches!(patch, Patch::IdempotencyKey));
         self.reset(false)?;
         if let Some(Patch::Constraint { remove, .. }) = self.patch.take() {
             self.alter(&remove)?;
@@ -41,6 +40,13 @@ impl Testbed<'_> {
             .try_for_each(Tables::accept_definitions)
             .map_err(crate::ProcessError::from)?;
         added
+    }
+
+    /// Runs a statement on the prepared data, and keeps its result as such.
+    pub(crate) fn change_prepared_data(&mut self, sql: &str) -> Result<(), Error> {
+        self.reset(false)?;
+        self.alter(sql)?;
+        Ok(self.servers.save()?)
     }
 
     /// Adds the constraint of the current patch, if it has one.

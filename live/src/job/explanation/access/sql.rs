@@ -112,10 +112,10 @@ fn term_of(expr: &Expr) -> Term {
                 }
                 NotEq => filter,
                 Eq if matches!(**subject, Expr::Identifier(_) | Expr::CompoundIdentifier(_)) => {
-                    Term::Equal(sql)
+                    Term::Equal(sql, unwrapped(given).to_string())
                 }
                 // An index needs parentheses around an expression, as in `(lower(email))`.
-                Eq => Term::Equal(format!("({sql})")),
+                Eq => Term::Equal(format!("({sql})"), unwrapped(given).to_string()),
                 PGOverlap => Term::Overlaps(sql),
                 Lt | LtEq | Gt | GtEq if matches!(op, Lt | LtEq) != is_mirrored => {
                     Term::Below(sql, matches!(op, LtEq | GtEq))
@@ -125,6 +125,12 @@ fn term_of(expr: &Expr) -> Term {
             }
         }
         Expr::IsNull(_) | Expr::IsNotNull(_) | Expr::IsTrue(_) | Expr::IsFalse(_) => filter,
+        // A list of words, as in `status IN ('trial', 'active')`, selects a kind of row.
+        Expr::In { target: InTarget::List(_), .. }
+            if pattern!(r"(?i) IN \(('[a-z_ -]+'(::\w+)?(, )?)+\)$").is_match(&expr.to_string()) =>
+        {
+            filter
+        }
         Expr::UnaryOp { op: UnaryOperator::Not, expr } if is_column(expr) => filter,
         _ if is_column(expr) => filter,
         _ => Term::Other,
@@ -414,7 +420,7 @@ mod tests {
             "SELECT EXISTS (SELECT 1 FROM b WHERE (lower(b.room) = 'a.b' AND 9 > b.low) AND b.high >= 3 AND NOT b.gone)",
         );
         let terms = [
-            Term::Equal("(lower(room))".into()),
+            Term::Equal("(lower(room))".into(), "'a.b'".into()),
             Term::Below("low".into(), false),
             Term::Above("high".into(), true),
             Term::Filter("NOT gone".into()),

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_scenarios::internal::job::{Anomaly, Cycle, Difference, Harm};
 
-use super::{History, Operation, Race, StaleRead};
+use super::{Basis, History, Operation, Race, StaleRead};
 use crate::job::explanation::access::Verb;
 use crate::job::record::exchange::Server;
 use crate::job::record::{A, B};
@@ -48,6 +48,10 @@ impl History<'_> {
                 // Then a missing refusal, or a duplicate in the data that was read stale.
                 !(difference.harm == Harm::Unrefused
                     || difference.harm == Harm::Doubled && self.concerns(read, difference)),
+                // Then the data that the read guards.
+                !self.concerns(read, difference),
+                // A row that is missing only because another took its place says less than that other.
+                difference.is_count && difference.actual == "0",
                 // Then any data that the job reads. A log is never read, and is written last.
                 !uses().any(|operation| operation.access.verb == Verb::Read),
                 difference.harm,
@@ -75,8 +79,17 @@ impl History<'_> {
 
     /// Returns the column that the instances contend for, or else its table or key.
     fn data_of(&self, Race { read, write, act, .. }: Race<'_>) -> String {
-        let shared: Vec<_> =
+        if std::ptr::eq(write, act) {
+            return place_name(read);
+        }
+        let mut shared: Vec<_> =
             write.access.columns.iter().flatten().filter(|column| read.access.has_column(column)).collect();
+        // An ORM reads and writes every column, so those that were stale say more.
+        if let Basis::Read(answer) = self.basis {
+            let is_stale =
+                |column: &&String| answer.values.iter().any(|value| value.name.eq_ignore_ascii_case(column));
+            shared = shared.iter().copied().find(is_stale).map_or(shared, |column| vec![column]);
+        }
         match (self.lost_value(StaleRead { read, write }, act), &shared[..]) {
             (Some(lost), _) if read.sent.server.is_database() => lost.name.clone(),
             (_, [column]) => format!("{}.{column}", place_name(write)),
@@ -145,6 +158,9 @@ impl History<'_> {
         let target = format!("{}{}", key_prefix(act), place_name(act));
         // The opening says how the read came to miss the write.
         let start = match write.index < read.index {
+            _ if std::ptr::eq(write, act) => {
+                format!("{reader} read {data}{at_read} without seeing the other's changes")
+            }
             _ if read.waits_past(write) => format!(
                 "{reader}'s read of {data}{at_read} took its snapshot before it waited for a lock, so it missed {writer}'s new row{at_write}"
             ),
@@ -162,7 +178,7 @@ impl History<'_> {
             Anomaly::LostUpdate => {
                 format!("{start}, and {reader} wrote a value computed from its old read{at_act}.")
             }
-            Anomaly::CheckThenAct => {
+            Anomaly::CheckThenAct | Anomaly::StaleRead => {
                 let action = match (act.sent.server, act.access.verb) {
                     (Server::Http, _) => "called",
                     (Server::Redis, Verb::Insert) => "published to",
@@ -199,10 +215,6 @@ impl History<'_> {
                 place_name(read)
             ),
         };
-        // A write without its commit would look as if it had been rolled back.
-        let commits = [write, act]
-            .map(|own| self.record.exchanges.iter().position(|sent| sent.granted == own.committed));
-        let highlights = commits.into_iter().flatten().map(|index| (index, None)).chain(highlights).collect();
         (Cycle { anomaly, story, data: name, storage: read.sent.server.storage() }, highlights)
     }
 }

@@ -10,9 +10,10 @@
 //! (it exits)       COMMIT
 //! ```
 //!
-//! Such a commit, or the release of a Redis lock that the patch delays, is *owed* until it is sent. A
+//! Such a commit, or the release of a lock that the patch takes or delays, is *owed* until it is sent. A
 //! function that returns `Option` returns `None` if the connection has failed or the server has closed it.
 
+use std::cell::RefCell;
 use std::collections::{BTreeSet, VecDeque};
 use std::io::{Read, Write};
 use std::mem;
@@ -60,6 +61,8 @@ struct Session<'l> {
     is_in_transaction: bool,
     /// Whether the patch's opening statements have run in the current transaction.
     has_run_opening: bool,
+    /// The statements with which the job has begun its latest transaction, such as `BEGIN ISOLATION LEVEL …`.
+    beginning: Vec<String>,
     owed: Option<OwedRequest>,
 }
 
@@ -107,6 +110,7 @@ pub(crate) fn relay_session(client: TcpStream, lane: &Lane) -> Option<()> {
         unanswered: 0,
         is_in_transaction: false,
         has_run_opening: false,
+        beginning: Vec::new(),
         owed: None,
     }
     .run()
@@ -129,7 +133,11 @@ impl Session<'_> {
                 .or_else(|| self.inputs.recv_timeout(timeout).ok());
             match input {
                 Some(Input::Client(chunk)) if chunk.is_empty() => has_left = true,
-                Some(Input::Client(chunk)) => self.send(chunk)?,
+                Some(Input::Client(chunk)) => {
+                    self.send(chunk)?;
+                    // A server closes the connection after this, and some drivers wait for that.
+                    has_left = self.editor.as_ref().is_some_and(|editor| editor.has_quit());
+                }
                 Some(Input::Server(chunk)) if chunk.is_empty() => return None,
                 Some(Input::Server(chunk)) => self.deliver(chunk),
                 None => {}
@@ -146,14 +154,21 @@ impl Session<'_> {
     }
 
     /// Applies the patch to a chunk from the client, and forwards it unless it is a release to delay.
-    fn send(&mut self, mut chunk: Vec<u8>) -> Option<()> {
+    fn send(&mut self, chunk: Vec<u8>) -> Option<()> {
         let lane = self.lane;
         let requests = self.decoder.requests(&chunk);
-        let signatures: Vec<String> = requests
+        let mut signatures: Vec<String> = requests
             .iter()
             .flat_map(|request| request.signature.split("; "))
             .map(str::to_lowercase)
             .collect();
+        let begins_transaction = signatures.iter().any(|signature| is_begin(signature));
+        let owes_commit = self.owed.is_some() && matches!(lane.patch, Patch::Transaction { .. });
+        let (edited, defined) = self.edit(&chunk, begins_transaction && owes_commit);
+        // Some drivers prepare a query in a step of its own, which already takes the transaction's snapshot.
+        if self.is_in_transaction && lane.server == Server::Postgres {
+            signatures.extend(defined);
+        }
         let has_any =
             |starts: &BTreeSet<String>| signatures.iter().any(|signature| starts.contains(signature));
         // Outside a turn, no instance's end would finish a transaction or free a lock, so none is begun.
@@ -162,9 +177,10 @@ impl Session<'_> {
             (Patch::Transaction { starts, opening, .. }, Some(turn)) if has_any(starts) => {
                 self.open_transaction(opening, turn)?
             }
-            (Patch::SessionLock { starts, sql }, Some(turn)) if has_any(starts) => {
-                self.take_lock(sql, &turn)?
+            (Patch::SessionLock { starts, opening, closing }, Some(turn)) if has_any(starts) => {
+                self.lock_session(opening, closing, turn)?
             }
+            (Patch::SideLock { starts, sql }, Some(turn)) if has_any(starts) => self.take_lock(sql, &turn)?,
             // The job would otherwise wait for the lock that it believes it has released.
             (Patch::LateRelease { acquire, .. }, _) if redis_fingerprint(&requests) == *acquire => {
                 self.settle()?
@@ -181,36 +197,57 @@ impl Session<'_> {
             }
             _ => {}
         }
-        if let (Patch::Transaction { suffixes, .. }, Some(editor)) = (&lane.patch, &mut self.editor) {
-            // If the job begins a transaction within the relay's, it takes that over, and its own commit ends
-            // it. MySQL would commit at a second `BEGIN`, so that becomes `DO 0`, which does nothing.
-            let is_continued =
-                signatures.iter().any(|signature| is_begin(signature)) && self.owed.take().is_some();
-            let dialect = if lane.server == Server::Mysql { Dialect::Mysql } else { Dialect::Postgres };
-            let edit = |statement: &str, signature: &str| match suffixes.get(signature) {
-                // The line break ends any `--` comment at the end of the statement.
-                Some(suffix) => Some(format!("{statement}\n{suffix}")),
-                None => (is_continued && dialect == Dialect::Mysql && is_begin(signature))
-                    .then(|| "DO 0".to_owned()),
-            };
-            chunk = editor.edit(&chunk, &|sql| rewrite(dialect, sql, edit));
+        // If the job begins a transaction within the relay's, it takes that over, and its own commit ends it.
+        if begins_transaction && matches!(lane.patch, Patch::Transaction { .. }) {
+            self.owed = None;
+        }
+        for statement in requests.iter().flat_map(|request| &request.statements) {
+            let lower = statement.to_lowercase();
+            if is_begin(&lower) {
+                self.beginning = vec![statement.clone()];
+            } else if lower.starts_with("set transaction") || lower.starts_with("set local") {
+                self.beginning.push(statement.clone());
+            }
         }
         self.unanswered += requests.len();
-        self.server.write_all(&chunk).ok()
+        self.server.write_all(&edited).ok()
+    }
+
+    /// Returns a chunk with the patch's suffixes, and the signatures of the statements whose text it has.
+    ///
+    /// MySQL would commit at a `BEGIN` that `continues` the relay's transaction, so that becomes `DO 0`, which does
+    /// nothing.
+    fn edit(&mut self, chunk: &[u8], continues: bool) -> (Vec<u8>, Vec<String>) {
+        let Some(editor) = &mut self.editor else { return (chunk.to_vec(), Vec::new()) };
+        let dialect = if self.lane.server == Server::Mysql { Dialect::Mysql } else { Dialect::Postgres };
+        let signatures = RefCell::new(Vec::new());
+        let edit = |statement: &str, signature: &str| {
+            signatures.borrow_mut().push(signature.to_owned());
+            let Patch::Transaction { suffixes, .. } = &self.lane.patch else { return None };
+            match suffixes.get(signature) {
+                // The line break ends any `--` comment at the end of the statement.
+                Some(suffix) => Some(format!("{statement}\n{suffix}")),
+                None => {
+                    (continues && dialect == Dialect::Mysql && is_begin(signature)).then(|| "DO 0".to_owned())
+                }
+            }
+        };
+        (editor.edit(chunk, &|sql| rewrite(dialect, sql, edit)), signatures.take())
     }
 
     /// Forwards a chunk of responses to the client, and follows the state of the transaction.
     fn deliver(&mut self, mut chunk: Vec<u8>) {
+        let adds_transaction = matches!(self.lane.patch, Patch::Transaction { .. });
         for response in self.decoder.responses(&chunk) {
             self.unanswered = self.unanswered.saturating_sub(1);
             self.is_in_transaction = response.summary.is_in_transaction;
-            if !self.is_in_transaction && self.editor.is_some() {
+            if !self.is_in_transaction && adds_transaction {
                 // The transaction has ended, so no commit is owed.
                 (self.has_run_opening, self.owed) = (false, None);
             }
         }
         // Some drivers act on a transaction that they have not begun.
-        if let (Some(editor), Some(_)) = (&self.editor, &self.owed) {
+        if let (Some(editor), Some(_), true) = (&self.editor, &self.owed, adds_transaction) {
             editor.hide_transaction(&mut chunk);
         }
         // A failure needs no handling here: `run` learns that the client has left from the end of its stream.
@@ -262,7 +299,24 @@ impl Session<'_> {
         let was_in_transaction = mem::replace(&mut self.is_in_transaction, true);
         let begin = (!was_in_transaction).then_some("BEGIN");
         self.owed = begin.and(Some(OwedRequest { turn, request: self.editor.as_ref()?.statement("COMMIT") }));
-        for sql in begin.into_iter().chain(opening.iter().map(String::as_str)) {
+        self.run_all(begin.into_iter().chain(opening.iter().map(String::as_str)))
+    }
+
+    /// Takes a session's lock on this connection, once in each turn, and owes its release.
+    fn lock_session(&mut self, opening: &[String], closing: &str, turn: Arc<Turn>) -> Option<()> {
+        if turn.has_session_lock.swap(true, Ordering::Relaxed) {
+            return Some(());
+        }
+        self.drain()?;
+        self.owed = Some(OwedRequest { turn, request: self.editor.as_ref()?.statement(closing) });
+        let is_interrupted = self.is_in_transaction && opening.iter().any(|sql| sql == "COMMIT");
+        let beginning = if is_interrupted { self.beginning.clone() } else { Vec::new() };
+        self.run_all(opening.iter().chain(&beginning).map(String::as_str))
+    }
+
+    /// Runs statements of the patch. The server's refusal of one means that the fix has not been applied.
+    fn run_all<'s>(&mut self, statements: impl Iterator<Item = &'s str>) -> Option<()> {
+        for sql in statements {
             if let Err(message) = self.inject(&self.editor.as_ref()?.statement(sql))? {
                 *lock(&self.lane.error) = Some(message);
             }

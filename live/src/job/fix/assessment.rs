@@ -1,0 +1,151 @@
+//! Turns the audits of a patched job into the status of its fix, and the sentences that support that.
+
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::audit::Status;
+use fencepost_scenarios::internal::job::{Condition, ConditionResult, FixStatus, JobAudit};
+
+use super::candidates::repeats_only;
+use super::second_item::SecondItem;
+use crate::Error;
+use crate::job::record::Ending;
+
+/// The outcome of testing one fix.
+pub(super) struct Assessment {
+    pub(super) status: FixStatus,
+    /// The sentences with which the report supports the status.
+    pub(super) evidence: String,
+    /// Whether the loser of a race fails with an error.
+    pub(super) has_errors: bool,
+    /// Whether all that remains is a call that is repeated after a fault, which no other lock would prevent.
+    pub(super) repeats_only: bool,
+}
+
+impl Assessment {
+    pub(super) fn new(status: FixStatus, evidence: &str) -> Assessment {
+        Assessment { status, evidence: evidence.to_owned(), has_errors: false, repeats_only: false }
+    }
+
+    pub(super) fn of_error(error: Error) -> Assessment {
+        let cause = error.to_string().lines().next().unwrap_or_default().to_owned();
+        match error {
+            Error::Interrupted => Assessment::new(FixStatus::Untested, "The search was stopped."),
+            _ => Assessment::new(FixStatus::Untested, &format!("It could not be applied: {cause}.")),
+        }
+    }
+
+    /// Assesses a fix for a failure under `condition`. `on_reported_data` is the `audit`, or one that has compared
+    /// only the data of the reported race. `waiter` is the ending of an instance that had to wait.
+    pub(super) fn of(
+        audit: &JobAudit,
+        on_reported_data: &JobAudit,
+        condition: Condition,
+        waiter: Option<&Ending>,
+    ) -> Assessment {
+        let result_of = |audit: &JobAudit, condition| {
+            audit.results.iter().find(|result| result.condition == condition).cloned()
+        };
+        let reported = result_of(on_reported_data, condition);
+        if let Some(failure) = audit.failure() {
+            return match reported.is_some_and(|result| result.status == Status::Passed) {
+                true => Assessment::remaining(failure),
+                false => Assessment::new(
+                    FixStatus::Fails,
+                    &format!("The job still fails {}.", failure.condition.circumstance()),
+                ),
+            };
+        }
+        if let Some(doubt) = Assessment::undecided(audit) {
+            return doubt;
+        }
+        // The evidence must still say what becomes of the loser, and if the condition that failed did not arise.
+        let error = result_of(audit, Condition::Errors).and_then(|result| result.finding);
+        let loser = match (&error, waiter) {
+            (Some(finding), _) => format!(" In a race, {}", finding.message),
+            (None, Some(ending)) => {
+                format!(" In a race, the second caller waits, and then {}.", ending.describe())
+            }
+            (None, None) => String::new(),
+        };
+        let absent = reported.filter(|result| result.status == Status::NotTested);
+        let caveat = absent.map(|result| {
+            format!(" The condition `{}` no longer arose. {}", condition.name(), result.explanation)
+        });
+        let evidence = format!("With it, the job passed the audit.{}{loser}", caveat.unwrap_or_default());
+        Assessment { has_errors: error.is_some(), ..Assessment::new(FixStatus::Works, &evidence) }
+    }
+
+    /// Assesses a fix that ends the reported race, and leaves another failure.
+    fn remaining(ConditionResult { condition, finding, .. }: &ConditionResult) -> Assessment {
+        let differences = finding.as_ref().map_or(&[][..], |finding| &finding.differences);
+        let damage = match differences.first() {
+            Some(first) if repeats_only(differences) => format!("{} is sent twice", first.place),
+            Some(first) => format!("{} is wrong", first.name),
+            None => "the job fails".to_owned(),
+        };
+        let evidence = format!("Another failure remains: {damage} {}.", condition.circumstance());
+        let repeats_only = repeats_only(differences) && *condition != Condition::Order;
+        Assessment { repeats_only, ..Assessment::new(FixStatus::Partial, &evidence) }
+    }
+
+    /// Returns the assessment for an audit that has no failure and yet no pass.
+    fn undecided(audit: &JobAudit) -> Option<Assessment> {
+        let evidence = match &audit.obstacle {
+            Some(obstacle) => format!("With it, the audit could not run. {}", obstacle.problem),
+            None if audit.exit() == Exit::AsExpected => return None,
+            None => {
+                let inconclusive =
+                    audit.results.iter().find(|result| audit.exit_of(result) == Exit::Inconclusive);
+                format!(
+                    "With it, the audit was inconclusive. {}",
+                    inconclusive.map_or("", |result| &result.explanation)
+                )
+            }
+        };
+        Some(Assessment::new(FixStatus::Untested, &evidence))
+    }
+
+    pub(super) fn ends_race(&self) -> bool {
+        matches!(self.status, FixStatus::Works | FixStatus::Partial)
+    }
+
+    /// Adds the assessment `on_list`, for the data with a second item, and keeps the worse.
+    pub(super) fn with_second_item(self, item: &SecondItem, on_list: Option<Assessment>) -> Assessment {
+        match (item, on_list) {
+            (SecondItem::Found(copy), Some(other)) if other.status > self.status => {
+                let evidence = format!(
+                    "It ends the race only for one row of {}. The audit added a second. {}",
+                    copy.table, other.evidence
+                );
+                Assessment { evidence, ..other }
+            }
+            (SecondItem::Found(copy), _) => {
+                let evidence = format!("{} That holds with two rows of {} too.", self.evidence, copy.table);
+                Assessment { evidence, ..self }
+            }
+            (SecondItem::Impossible(table), _) => {
+                let evidence = format!(
+                    "{} Only one row of {table} was tried. Prepare a second, and audit again.",
+                    self.evidence
+                );
+                let status =
+                    if self.status == FixStatus::Works { FixStatus::Conditional } else { self.status };
+                Assessment { status, evidence, ..self }
+            }
+            (SecondItem::Needless, _) => self,
+        }
+    }
+
+    /// Revises a pass, given the audit that has gone on to the data of later runs.
+    pub(super) fn after_later_runs(self, audit: &JobAudit) -> Assessment {
+        match audit.failure() {
+            Some(failure) => {
+                let remaining = Assessment::remaining(failure);
+                Assessment {
+                    evidence: format!("{} That needs the data of earlier runs.", remaining.evidence),
+                    ..remaining
+                }
+            }
+            None => Assessment::undecided(audit).unwrap_or(self),
+        }
+    }
+}

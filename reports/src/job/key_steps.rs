@@ -1,0 +1,126 @@
+//! Lays out the few steps of a run that explain its damage, each with its line of source code.
+//!
+//! ```text
+//! A      BEGIN
+//! A  [1] shop/stock.py:41 in reserve   record = product.stockrecords.all()[0]
+//!        SELECT … FROM stockrecord WHERE product_id = 7
+//!        → num_allocated = 0 (1 in a serial run)
+//! ```
+
+use fencepost_logs::internal::pattern;
+use fencepost_scenarios::internal::job::{Event, EventKind, Location, StaleValue};
+use fencepost_scenarios::internal::shorten;
+
+use super::actor;
+use crate::audit::one_line;
+
+/// The width of the actor and the number before each step.
+const MARGIN: usize = 7;
+/// The characters shown of one value.
+const VALUE_WIDTH: usize = 48;
+
+/// Returns the lines for the key events, or nothing if no request is among them.
+pub(super) fn key_steps(events: &[Event], width: usize) -> String {
+    let key: Vec<&Event> = events.iter().filter(|event| event.is_key).collect();
+    if key.iter().all(|event| matches!(event.kind, EventKind::Loss | EventKind::Exit)) {
+        return String::new();
+    }
+    let (mut text, mut quoted) = (String::new(), Vec::new());
+    for event in key {
+        let number = event.cycle_step.map(|step| format!("[{step}]")).unwrap_or_default();
+        let mut margin = format!("{:3}{number:4}", actor(event));
+        let is_quoted = quoted.contains(&&event.location);
+        quoted.push(&event.location);
+        for line in lines_of(event, is_quoted, width.saturating_sub(MARGIN)) {
+            text += &format!("{}{line}\n", std::mem::replace(&mut margin, " ".repeat(MARGIN)));
+        }
+    }
+    text
+}
+
+fn length(text: &str) -> usize {
+    text.chars().count()
+}
+
+/// Puts two texts on one line if they fit, and otherwise on one each.
+fn joined(first: String, gap: &str, second: String, width: usize) -> Vec<String> {
+    match length(&first) + gap.len() + length(&second) <= width {
+        _ if second.is_empty() => vec![first],
+        true => vec![format!("{first}{gap}{second}")],
+        false => vec![first, shorten(&second, width)],
+    }
+}
+
+/// Returns the lines of one step. Its source code is left out if it `is_quoted` for an earlier one.
+fn lines_of(event: &Event, is_quoted: bool, width: usize) -> Vec<String> {
+    let outcome = match event.kind {
+        EventKind::Acquire => "(takes the lock)".to_owned(),
+        EventKind::Release => "(releases the lock)".to_owned(),
+        _ if !event.stale_values.is_empty() => {
+            format!("→ {}", Vec::from_iter(event.stale_values.iter().map(stale_value)).join(", "))
+        }
+        // The response to a write or a commit is only an acknowledgement.
+        EventKind::Write => String::new(),
+        _ if event.result.is_empty()
+            || event.result.eq_ignore_ascii_case(&event.action)
+            || event.result.starts_with("OK") && event.cycle_step.is_none() =>
+        {
+            String::new()
+        }
+        _ => format!("→ {}", one_line(&event.result)),
+    };
+    // A lock is only context, and gets one line.
+    if matches!(event.kind, EventKind::Acquire | EventKind::Release) && event.cycle_step.is_none() {
+        let action = shorten(&one_line(&event.action), width.saturating_sub(length(&outcome) + 1));
+        return vec![format!("{action} {outcome}")];
+    }
+    let request = joined(abridged(&event.action, width), " ", outcome, width);
+    let (place, rest) = match (&event.location, &request[..]) {
+        (None, _) => return request,
+        (Some(location), [first, rest @ ..]) if is_quoted => {
+            (joined(place_of(location), "   ", first.clone(), width), rest)
+        }
+        (Some(location), all) => (joined(place_of(location), "   ", one_line(&location.source), width), all),
+    };
+    [&place[..], rest].concat()
+}
+
+/// Returns a text such as `shop/stock.py:41 in reserve`.
+pub(super) fn place_of(location: &Location) -> String {
+    // Runtimes call the top level of a file `<module>` or `<main>`.
+    let has_name = !location.function.is_empty() && !location.function.starts_with(['<', '{']);
+    one_line(&if has_name { format!("{location} in {}", location.function) } else { location.to_string() })
+}
+
+pub(super) fn stale_value(StaleValue { name, actual, serial }: &StaleValue) -> String {
+    let [actual, serial] = [actual, serial].map(|value| shorten(&one_line(value), VALUE_WIDTH));
+    let name = if name.is_empty() { String::new() } else { format!("{} = ", one_line(name)) };
+    format!("{name}{actual} ({serial} in a serial run)")
+}
+
+/// Fits a request on a line. An ORM's SQL first loses its quotes, its qualifiers and its list of columns, and then
+/// its middle, because the rows that it selects are named at the end.
+fn abridged(request: &str, width: usize) -> String {
+    let mut text = one_line(request);
+    for (part, rest) in [
+        (pattern!(r#"('[^']*')|(?:["`]\w+["`]\.)?["`](\w+)["`]"#), "$1$2"),
+        (pattern!(r"^SELECT [^()]*? FROM "), "SELECT … FROM "),
+        (pattern!(r"^(INSERT INTO \S+) ?\([^()]*\)"), "$1 (…)"),
+    ] {
+        if length(&text) > width {
+            text = part.replace_all(&text, rest).into_owned();
+        }
+    }
+    match text.char_indices().nth_back(width / 2) {
+        Some((end, _)) if length(&text) > width => shorten(&text, width - width / 2 - 1) + &text[end..],
+        _ => text,
+    }
+}
+
+#[test]
+fn long_sql_keeps_its_table_and_its_condition() {
+    let sql = r#"SELECT "stock"."id", "stock"."on_hand", "stock"."reserved" FROM "stock" WHERE "stock"."sku" = '"a"."b"'"#;
+    assert_eq!(abridged(sql, 50), r#"SELECT … FROM stock WHERE sku = '"a"."b"'"#);
+    assert_eq!(length(&abridged(sql, 21)), 21);
+    assert_eq!(abridged(sql, 200), sql);
+}

@@ -154,6 +154,7 @@ LINTERS = [
     ("*.py", steps("python")),
     ("*.js *.cjs *.mjs", steps("javascript")),
     ("*.php", steps("php")),
+    ("*.rb", steps("ruby")),
     ("*.java", steps("java")),
     ("*.go *go.mod", steps("go")),
     ("web/book web/build", steps("shellcheck")),

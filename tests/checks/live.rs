@@ -10,6 +10,7 @@ mod job_fixes;
 mod job_frameworks;
 mod job_search;
 mod job_setup;
+mod job_sources;
 mod jobs;
 mod known_failures;
 mod library_table;

@@ -47,7 +47,7 @@ use fencepost_scenarios::internal::job::{
 
 use self::cycle::description::Highlights;
 use self::cycle::{Basis, History, Race};
-use self::mistake::{find_mistake, ineffective_lock};
+use self::mistake::{early_invalidation, find_mistake, ineffective_lock};
 use self::source::Locations;
 use self::tally::Outcome;
 use self::timeline::timeline_of;
@@ -290,7 +290,9 @@ impl<'h> Story<'h> {
             };
             key.extend((first..last).filter(is_new_lock));
         }
-        key.extend(race.and_then(|race| ineffective_lock(history, race)).map(|lock| lock.index));
+        let futile = race
+            .and_then(|race| ineffective_lock(history, race).or_else(|| early_invalidation(history, race)));
+        key.extend(futile.map(|request| request.index));
         let highlights = causes.into_iter().chain(steps.into_iter().flatten()).collect();
         Story { race, cycle, mistake, differences, highlights, key }
     }

@@ -131,18 +131,29 @@ impl<'a> FixSearch<'_, 'a> {
             return Err(Error::Interrupted);
         }
         self.testbed.apply(patch)?;
-        let (audit, search_results) = self.audit(&baseline.on_failing_data, stage, &[])?;
-        let mut assessment = self.assess(&audit, [&baseline.on_failing_data, &search_results], stage)?;
-
-        // The copy of a row may be one that a constraint rightly refuses.
-        if assessment.ends_race() && !matches!(patch, Patch::Constraint { .. }) {
+        // A fix is likelier to fail on a list, and a failure takes less time than a pass. The copy of a row may be
+        // one that a constraint rightly refuses.
+        let item = if matches!(patch, Patch::Constraint { .. }) {
+            &SecondItem::Needless
+        } else {
+            &baseline.second_item
+        };
+        let on_list = self.with(item, |search| {
             let stage = &format!("{stage}, with a second item");
-            let on_list = self.with(&baseline.second_item, |search| {
-                let (audit, search_results) = search.audit(&baseline.on_failing_data, stage, &[])?;
-                search.assess(&audit, [&baseline.with_second_item, &search_results], stage)
-            });
-            assessment = assessment.with_second_item(&baseline.second_item, on_list.transpose()?);
+            let (audit, search_results) = search.audit(&baseline.on_failing_data, stage, &[])?;
+            search.assess(&audit, [&baseline.with_second_item, &search_results], stage)
+        });
+        let on_list = on_list.transpose()?.map(|assessment| assessment.on(item));
+        if let Some(failed) = on_list.as_ref().filter(|assessment| assessment.status == FixStatus::Fails) {
+            return Ok(failed.clone());
         }
+        let (audit, search_results) = self.audit(&baseline.on_failing_data, stage, &[])?;
+        let plain = self.assess(&audit, [&baseline.on_failing_data, &search_results], stage)?;
+        let mut assessment = match on_list {
+            Some(on_list) if on_list.status >= plain.status => on_list,
+            Some(_) => plain,
+            None => plain.on(item),
+        };
 
         // The user's next audit would go on to later runs. If the failure needed some, the fix is already at that limit.
         let schedule = self.finding.schedule;

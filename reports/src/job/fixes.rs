@@ -39,17 +39,23 @@ pub(super) fn listed(audit: &JobAudit) -> Vec<Fix> {
     fixes
 }
 
-/// Returns the fixes for the short report: the best, and the best one that adds something to it. A fix that is
-/// known not to work is shown only for want of any other.
+/// Returns the fixes for the short report: the best, and the next one that adds something to it. A fix
+/// that is known not to work is shown only for want of any other.
 fn best(audit: &JobAudit) -> Vec<Fix> {
     let mut fixes = listed(audit).into_iter();
     let Some(first) = fixes.next() else { return Vec::new() };
-    // One that works is followed by another only if that is broader, and leaves the caller no error to handle.
-    let adds_something = |fix: &Fix| {
-        fix.status != FixStatus::Fails && (fix.status != first.status || fix.status == FixStatus::Works)
+    // The search goes on after a fix that works only to find one that leaves the caller no error to handle.
+    let second = match first.status {
+        FixStatus::Works => fixes.clone().rfind(|fix| fix.status == FixStatus::Works),
+        _ => None,
     };
-    let second = fixes.find(adds_something);
-    [first].into_iter().chain(second).collect()
+    let second =
+        second.or_else(|| fixes.find(|fix| fix.status != FixStatus::Fails && fix.status != first.status));
+    let brief = |fix: Fix| match fix.status {
+        FixStatus::Works => Fix { evidence: String::new(), ..fix },
+        _ => fix,
+    };
+    [first].into_iter().chain(second.map(brief)).collect()
 }
 
 /// Returns the number of fixes that the short report leaves out.
@@ -60,7 +66,7 @@ pub(super) fn hidden_count(audit: &JobAudit) -> usize {
 /// Returns the best fixes, or with `is_verbose` all of them and a recipe.
 pub(super) fn blocks(audit: &JobAudit, is_verbose: bool) -> Vec<Block> {
     let fixes = if is_verbose { listed(audit) } else { best(audit) };
-    let fixes = Vec::from_iter(fixes.iter().map(described)).join(&Block::Gap);
+    let fixes = Vec::from_iter(fixes.iter().map(described)).join(&[Block::Gap][..usize::from(is_verbose)]);
     let mut blocks = Vec::from_iter((!fixes.is_empty()).then(|| Block::section("Fixes", fixes)));
     let recipe = failure(audit).filter(|_| is_verbose).and_then(recipe);
     blocks.extend(recipe.map(|recipe| {

@@ -86,19 +86,20 @@ fn cycle(cycle: &Cycle) -> Value {
 
 fn fix(fix: &Fix) -> Value {
     json!({
-            "status": match fix.status {
-                FixStatus::Works => "works",
-                FixStatus::Partial => "partial",
-                FixStatus::Conditional => "conditional",
-    FixStatus::Untested => "untested",
-                FixStatus::Fails => "fails",
-            },
-            "change": fix.change,
-            "sql": fix.sql,
-            "locations": Value::from_iter(fix.locations.iter().map(location)),
-            "evidence": fix.evidence,
-            "consequence": fix.consequence,
-        })
+        "status": match fix.status {
+            FixStatus::Works => "works",
+            FixStatus::Partial => "partial",
+            // The released values are all that a reader may expect.
+        FixStatus::Conditional | FixStatus::Untested => "untested",
+            FixStatus::Fails => "fails",
+        },
+        "conditional": fix.status == FixStatus::Conditional,
+    "change": fix.change,
+        "sql": fix.sql,
+        "locations": Value::from_iter(fix.locations.iter().map(location)),
+        "evidence": fix.evidence,
+        "consequence": fix.consequence,
+    })
 }
 
 fn contact(contact: &Contact) -> Value {

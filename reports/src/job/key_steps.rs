@@ -25,13 +25,11 @@ pub(super) fn key_steps(events: &[Event], width: usize) -> String {
     if key.iter().all(|event| matches!(event.kind, EventKind::Loss | EventKind::Exit)) {
         return String::new();
     }
-    let (mut text, mut quoted) = (String::new(), Vec::new());
-    for event in key {
+    let mut text = String::new();
+    for (index, event) in key.iter().enumerate() {
         let number = event.cycle_step.map(|step| format!("[{step}]")).unwrap_or_default();
         let mut margin = format!("{:3}{number:4}", actor(event));
-        let is_quoted = quoted.contains(&&event.location);
-        quoted.push(&event.location);
-        for line in lines_of(event, is_quoted, width.saturating_sub(MARGIN)) {
+        for line in lines_of(event, &key[..index], width.saturating_sub(MARGIN)) {
             text += &format!("{}{line}\n", std::mem::replace(&mut margin, " ".repeat(MARGIN)));
         }
     }
@@ -51,8 +49,15 @@ fn joined(first: String, gap: &str, second: String, width: usize) -> Vec<String>
     }
 }
 
-/// Returns the lines of one step. Its source code is left out if it `is_quoted` for an earlier one.
-fn lines_of(event: &Event, is_quoted: bool, width: usize) -> Vec<String> {
+/// Returns the lines of one step, without what the `earlier` ones have already shown.
+fn lines_of(event: &Event, earlier: &[&Event], width: usize) -> Vec<String> {
+    let is_quoted = earlier.iter().any(|other| other.location == event.location);
+    let twin = earlier.iter().find(|other| (&other.action, &other.result) == (&event.action, &event.result));
+    if let Some(step) =
+        twin.and_then(|twin| twin.cycle_step).filter(|_| is_quoted && event.stale_values.is_empty())
+    {
+        return vec![format!("the same request as [{step}], with the same result")];
+    }
     let outcome = match event.kind {
         EventKind::Acquire => "(takes the lock)".to_owned(),
         EventKind::Release => "(releases the lock)".to_owned(),
@@ -74,7 +79,20 @@ fn lines_of(event: &Event, is_quoted: bool, width: usize) -> Vec<String> {
         let action = shorten(&one_line(&event.action), width.saturating_sub(length(&outcome) + 1));
         return vec![format!("{action} {outcome}")];
     }
-    let request = joined(abridged(&event.action, width), " ", outcome, width);
+    // Two lines hold less than twice the width, because they break between words.
+    let action = abridged(&event.action, width, 2 * width - width / 4);
+    let mut request = Vec::from_iter(
+        textwrap::wrap(
+            &action,
+            textwrap::Options::new(width)
+                .subsequent_indent("  ")
+                .word_splitter(textwrap::WordSplitter::NoHyphenation),
+        )
+        .into_iter()
+        .map(String::from),
+    );
+    let last = request.pop().unwrap_or_default();
+    request.extend(joined(last, " ", outcome, width));
     let (place, rest) = match (&event.location, &request[..]) {
         (None, _) => return request,
         (Some(location), [first, rest @ ..]) if is_quoted => {
@@ -98,9 +116,9 @@ pub(super) fn stale_value(StaleValue { name, actual, serial }: &StaleValue) -> S
     format!("{name}{actual} ({serial} in a serial run)")
 }
 
-/// Fits a request on a line. An ORM's SQL first loses its quotes, its qualifiers and its list of columns, and then
-/// its middle, because the rows that it selects are named at the end.
-fn abridged(request: &str, width: usize) -> String {
+/// Shortens a request. Beyond `width`, an ORM's SQL loses its quotes, its qualifiers and its list of columns. Beyond
+/// `limit` it loses its middle, because the rows that it selects are named at the end.
+fn abridged(request: &str, width: usize, limit: usize) -> String {
     let mut text = one_line(request);
     for (part, rest) in [
         (pattern!(r#"('[^']*')|(?:["`]\w+["`]\.)?["`](\w+)["`]"#), "$1$2"),
@@ -111,8 +129,8 @@ fn abridged(request: &str, width: usize) -> String {
             text = part.replace_all(&text, rest).into_owned();
         }
     }
-    match text.char_indices().nth_back(width / 2) {
-        Some((end, _)) if length(&text) > width => shorten(&text, width - width / 2 - 1) + &text[end..],
+    match text.char_indices().nth_back(limit / 2) {
+        Some((end, _)) if length(&text) > limit => shorten(&text, limit - limit / 2 - 1) + &text[end..],
         _ => text,
     }
 }
@@ -120,7 +138,7 @@ fn abridged(request: &str, width: usize) -> String {
 #[test]
 fn long_sql_keeps_its_table_and_its_condition() {
     let sql = r#"SELECT "stock"."id", "stock"."on_hand", "stock"."reserved" FROM "stock" WHERE "stock"."sku" = '"a"."b"'"#;
-    assert_eq!(abridged(sql, 50), r#"SELECT … FROM stock WHERE sku = '"a"."b"'"#);
-    assert_eq!(length(&abridged(sql, 21)), 21);
-    assert_eq!(abridged(sql, 200), sql);
+    assert_eq!(abridged(sql, 50, 50), r#"SELECT … FROM stock WHERE sku = '"a"."b"'"#);
+    assert_eq!(length(&abridged(sql, 21, 21)), 21);
+    assert_eq!(abridged(sql, 200, 200), sql);
 }

@@ -16,7 +16,7 @@ fn known_job(sandbox: &Sandbox, job: &str, flags: &str) -> Command {
     command
 }
 
-/// Takes the status of some fixes, each with a part of its text. Whether alternatives follow depends on the time.
+/// Takes the status of some fixes, each with a part of its text.
 #[track_caller]
 fn assert_fixes(sandbox: &Sandbox, job: &str, flags: &str, expected: &[(&str, &str)]) {
     let ran = sandbox.run(known_job(sandbox, job, &format!("{flags} --max-wait 1s --json -")), 1);
@@ -36,10 +36,7 @@ fn assert_fixes(sandbox: &Sandbox, job: &str, flags: &str, expected: &[(&str, &s
 fn real_jobs_get_a_constraint_only_if_it_keeps_their_serial_runs() {
     let sandbox = Sandbox::new("fix-constraints");
     for (name, expected) in [
-        (
-            "sign-up",
-            &[("fails", "FOR UPDATE"), ("works", "duplicate key"), ("works", "pg_advisory_xact_lock")][..],
-        ),
+        ("sign-up", &[("works", "duplicate key"), ("works", "pg_advisory_xact_lock")][..]),
         ("overlap", &[("works", "EXCLUDE USING gist")]),
         ("visit", &[("fails", "even without a race"), ("works", "pg_advisory_xact_lock")]),
     ] {
@@ -62,9 +59,9 @@ fn real_jobs_get_tested_fixes_or_advice_that_is_labelled() {
         (
             "python3 cases.py unlocked_charge",
             "--schema schema.sql --http PAYMENT_URL",
-            ("works", "Idempotency-Key"),
+            ("untested", r#""conditional":true"#),
         ),
-        ("sh shell/redeem_code.sh", "--schema shell/schema.sql", ("works", "pg_advisory_lock")),
+        ("sh shell/redeem_code.sh", "--schema shell/schema.sql", ("partial", "pg_advisory_lock")),
         ("sh shell/claim_year.sh {{instance}}", "--schema shell/rooms.sql", ("fails", "even without a race")),
         (
             "psql -qXv ON_ERROR_STOP=1 -f shell/first-run-inserts.sql -v amount=10",
@@ -74,6 +71,36 @@ fn real_jobs_get_tested_fixes_or_advice_that_is_labelled() {
         ("sh shell/with_heartbeat.sh", "", ("untested", "INCRBY")),
     ] {
         assert_fixes(&sandbox, job, flags, &[expected]);
+    }
+}
+
+#[test]
+#[ignore = "needs Redis and PostgreSQL: .ci/full runs it"]
+fn real_jobs_get_only_fixes_that_hold_when_they_are_pasted() {
+    let sandbox = Sandbox::new("fix-pasted");
+    for (job, schema, expected) in [
+        (
+            "psql -qXv ON_ERROR_STOP=1 -f reports/subscribe.sql",
+            "subscriptions",
+            &[("works", "(customer_id) WHERE (status = 'active')")][..],
+        ),
+        (
+            "python3 reports/jobs.py bill_each",
+            "invoices",
+            &[("fails", "FOR UPDATE"), ("works", "pg_advisory_lock")],
+        ),
+        (
+            "python3 reports/jobs.py bill_in_snapshot",
+            "invoices",
+            &[("works", r#"(hashtext('charges'))","COMMIT""#)],
+        ),
+        (
+            "python3 reports/jobs.py bill_in_autocommit",
+            "invoices",
+            &[("works", r#"["BEGIN","SELECT id FROM invoices"#)],
+        ),
+    ] {
+        assert_fixes(&sandbox, job, &format!("--schema reports/{schema}.sql"), expected);
     }
 }
 

@@ -113,13 +113,14 @@ fn real_job_example_fails_in_every_format_and_its_schedule_repeats() {
                 "before it commits",
                 "order:5",
                 "id = 1 FOR UPDATE",
-                "It prevents this race",
+                "Another failure remains",
+                "broken.py",
             ],
         );
     }
     let card: Value = serde_json::from_str(&sandbox.read("a.json")).unwrap();
     let mut rerun = Command::new("sh");
-    rerun.args(["-c", card["checks"][0]["finding"]["rerun"].as_str().unwrap()]);
+    rerun.args(["-c", &format!("{} --verbose", card["checks"][0]["finding"]["rerun"].as_str().unwrap())]);
     assert_says(
         &sandbox.run(rerun, 1).stdout,
         &["accounts.balance is 990, but 980", "Only one schedule was run"],

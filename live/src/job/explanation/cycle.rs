@@ -98,6 +98,8 @@ struct Rank {
     is_last_read: bool,
     /// Whether the act is on the damaged data, or has failed.
     is_harmful: bool,
+    /// Whether that data is also what the read has missed a write of.
+    is_guarded: bool,
     /// The first act that relies on the read is preferred.
     act_index: Reverse<usize>,
 }
@@ -359,6 +361,7 @@ impl<'r> History<'r> {
             reads_before_commit: read.sent.ended < write.committed,
             is_last_read: !is_refreshed,
             is_harmful,
+            is_guarded: is_harmful && act.may_overlap(write),
             act_index: Reverse(act.index),
         }
     }

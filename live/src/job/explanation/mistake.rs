@@ -44,7 +44,7 @@ pub(crate) fn find_mistake(
                 .or_else(|| evidence.misplaced_release())
                 .or_else(|| evidence.mismatched_locks())
                 .or_else(|| evidence.early_read())
-                .or_else(|| early_invalidation(history, race?))
+                .or_else(|| Some(early_invalidation(history, race?)?.mistake))
                 .or_else(|| evidence.lacks_lock().then_some(Mistake::NoLock))
         }
         Condition::Expiry => {
@@ -74,18 +74,15 @@ struct Evidence<'e> {
     race: Option<Race<'e>>,
 }
 
-/// A statement that was meant to lock the data of a race, and has locked nothing.
-pub(crate) struct IneffectiveLock {
+/// A request that was meant to protect the data of a race, and has not.
+pub(crate) struct FutileRequest {
     /// The index of its exchange in the record.
     pub(crate) index: usize,
     pub(crate) mistake: Mistake,
 }
 
 /// Returns the last locking query up to the read of a race, if its lock has ended with it or covers no row.
-pub(crate) fn ineffective_lock(
-    history: &History<'_>,
-    Race { read, .. }: Race<'_>,
-) -> Option<IneffectiveLock> {
+pub(crate) fn ineffective_lock(history: &History<'_>, Race { read, .. }: Race<'_>) -> Option<FutileRequest> {
     let exchanges = &history.record.exchanges;
     let earlier = (0..=read.index).rev().map(|index| (index, &exchanges[index]));
     // A lock before an earlier write or commit belongs to other work, such as a middleware's.
@@ -110,11 +107,14 @@ pub(crate) fn ineffective_lock(
             Mistake::LockWithoutTransaction(lock.names.iter().find(|name| name.contains("advisory"))?.clone())
         }
     };
-    Some(IneffectiveLock { index, mistake })
+    Some(FutileRequest { index, mistake })
 }
 
 /// Detects a key that one instance deletes before its commit, and that the other then fills from the old data.
-fn early_invalidation(history: &History<'_>, Race { read, write, act, .. }: Race<'_>) -> Option<Mistake> {
+pub(crate) fn early_invalidation(
+    history: &History<'_>,
+    Race { read, write, act, .. }: Race<'_>,
+) -> Option<FutileRequest> {
     let deletes_key = |sent: &Exchange| {
         let mut words = sent.text.split(' ');
         sent.instance == write.sent.instance
@@ -124,8 +124,12 @@ fn early_invalidation(history: &History<'_>, Race { read, write, act, .. }: Race
     };
     let fills_cache =
         read.sent.server.is_database() && (act.sent.server, act.access.verb) == (Server::Redis, Verb::Change);
-    (fills_cache && history.record.exchanges[write.index..].iter().any(deletes_key))
-        .then(|| Mistake::EarlyInvalidation(act.access.place.clone()))
+    let offset =
+        history.record.exchanges[write.index..].iter().position(deletes_key).filter(|_| fills_cache)?;
+    Some(FutileRequest {
+        index: write.index + offset,
+        mistake: Mistake::EarlyInvalidation(act.access.place.clone()),
+    })
 }
 
 /// Returns the key of a Redis lock, or else the statement that takes a lock.

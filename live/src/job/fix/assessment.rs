@@ -10,6 +10,7 @@ use crate::Error;
 use crate::job::record::Ending;
 
 /// The outcome of testing one fix.
+#[derive(Clone)]
 pub(super) struct Assessment {
     pub(super) status: FixStatus,
     /// The sentences with which the report supports the status.
@@ -104,35 +105,23 @@ impl Assessment {
         Some(Assessment::new(FixStatus::Untested, &evidence))
     }
 
-    pub(super) fn ends_race(&self) -> bool {
-        matches!(self.status, FixStatus::Works | FixStatus::Partial)
-    }
-
-    /// Adds the assessment `on_list`, for the data with a second item, and keeps the worse.
-    pub(super) fn with_second_item(self, item: &SecondItem, on_list: Option<Assessment>) -> Assessment {
-        match (item, on_list) {
-            (SecondItem::Found(copy), Some(other)) if other.status > self.status => {
-                let evidence = format!(
-                    "It ends the race only for one row of {}. The audit added a second. {}",
-                    copy.table, other.evidence
-                );
-                Assessment { evidence, ..other }
+    /// Adds what is known of a job's list: that this audit had a second item, or that none could be made.
+    pub(super) fn on(self, item: &SecondItem) -> Assessment {
+        let (status, remark) = match (item, self.status) {
+            (SecondItem::Found(copy), FixStatus::Works) => {
+                (self.status, format!("That holds with two rows of {} too.", copy.table))
             }
-            (SecondItem::Found(copy), _) => {
-                let evidence = format!("{} That holds with two rows of {} too.", self.evidence, copy.table);
-                Assessment { evidence, ..self }
-            }
-            (SecondItem::Impossible(table), _) => {
-                let evidence = format!(
-                    "{} Only one row of {table} was tried. Prepare a second, and audit again.",
-                    self.evidence
-                );
-                let status =
-                    if self.status == FixStatus::Works { FixStatus::Conditional } else { self.status };
-                Assessment { status, evidence, ..self }
-            }
-            (SecondItem::Needless, _) => self,
-        }
+            (SecondItem::Found(copy), _) => (
+                self.status,
+                format!("That is with two rows of {}, of which the audit added one.", copy.table),
+            ),
+            (SecondItem::Impossible(table), FixStatus::Works) => (
+                FixStatus::Conditional,
+                format!("Only one row of {table} was tried. Prepare a second, and audit again."),
+            ),
+            _ => return self,
+        };
+        Assessment { status, evidence: format!("{} {remark}", self.evidence), ..self }
     }
 
     /// Revises a pass, given the audit that has gone on to the data of later runs.

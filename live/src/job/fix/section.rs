@@ -26,6 +26,8 @@ use crate::wire::sql::condense;
 
 /// The seconds for which `GET_LOCK` waits. MariaDB takes no lock if that is negative.
 const LOCK_WAIT: u32 = 60;
+/// The most statements with one signature that a fix shows. A loop can send one many times.
+const REPEATS_SHOWN: usize = 2;
 /// The longest key in a lock's name. MySQL allows 64 characters for all of it.
 const KEY_MAX: usize = 40;
 
@@ -173,11 +175,12 @@ impl<'h> CriticalSection<'h> {
         consequence: &str,
         patch: Patch,
     ) -> Candidate {
-        let (mut sql, mut signatures, mut locations) = (Vec::new(), BTreeSet::new(), Vec::<Location>::new());
+        let (mut sql, mut texts, mut locations) = (Vec::new(), BTreeSet::new(), Vec::<Location>::new());
         let mut is_repeated = false;
-        for anchor in anchors.iter().filter(|anchor| signatures.insert(anchor.signature())) {
+        let mut instance = anchors[0].sent.instance;
+        for anchor in anchors.iter().filter(|anchor| texts.insert(anchor.text())) {
             sql.extend(
-                (anchor.sent.instance != anchors[0].sent.instance)
+                (std::mem::replace(&mut instance, anchor.sent.instance) != instance)
                     .then(|| "-- and in the other program".to_owned()),
             );
             sql.extend(around(*anchor));
@@ -188,7 +191,7 @@ impl<'h> CriticalSection<'h> {
         }
         // The patch changes every statement with that text, so a user who changed only one would not have what
         // was tested.
-        let queries = match (signatures.len(), is_repeated) {
+        let queries = match (texts.len(), is_repeated) {
             (1, false) => "this query",
             (_, false) => "these queries",
             (_, true) => "every query like this",
@@ -214,8 +217,7 @@ impl<'h> CriticalSection<'h> {
                 suffixes.get(&anchor.signature()).map(|suffix| format!(" {suffix}")).unwrap_or_default();
             let own = || anchors.iter().filter(|other| other.sent.instance == anchor.sent.instance);
             let is_at = |end: Option<&Anchor<'h>>| {
-                !anchor.sent.summary.is_in_transaction
-                    && end.is_some_and(|end| end.signature() == anchor.signature())
+                !anchor.sent.summary.is_in_transaction && end.is_some_and(|end| end.text() == anchor.text())
             };
             let begin = is_at(own().next()).then_some("BEGIN").into_iter();
             let end = is_at(own().next_back())
@@ -268,11 +270,19 @@ impl<'h> CriticalSection<'h> {
         let mut choices = vec![narrow, broad];
         choices.dedup_by_key(|reads| clauses(reads));
         let locking = |reads: Vec<&Operation<'h>>| {
-            let anchors: Vec<_> = reads
-                .iter()
-                .filter(|read| read.access.lock_clause.is_some())
-                .map(|read| Anchor::of(read))
-                .collect();
+            let mut anchors: Vec<Anchor<'h>> = Vec::new();
+            // The patch changes such a read with any values, such as those of both accounts of a transfer.
+            for read in reads.iter().filter(|read| read.access.lock_clause.is_some()) {
+                let is_alike = |other: &Anchor<'h>| {
+                    other.sent.instance == read.sent.instance
+                        && other.signature() == Anchor::of(read).signature()
+                };
+                anchors.extend(
+                    self.history.operations.iter().map(Anchor::of).filter(is_alike).take(REPEATS_SHOWN),
+                );
+            }
+            let mut texts = BTreeSet::new();
+            anchors.retain(|anchor| texts.insert(anchor.text()));
             self.in_transaction("Add FOR UPDATE to {}", &anchors, &[], clauses(&reads), "")
         };
         choices.into_iter().map(locking).collect()

@@ -177,7 +177,7 @@ fn a_failure_has_its_anomaly_its_business_data_and_a_fitting_candidate() {
         ("redeem_code", "CheckThenAct", "codes", "pg_advisory_lock"),
         ("unkeyed_call", "CheckThenAct", "POST /calls", "Idempotency-Key"),
         ("statement", "ReadSkew", "job_runs", "REPEATABLE READ"),
-        ("statement", "ReadSkew", "job_runs", "the code of the other instance"),
+        ("statement", "ReadSkew", "job_runs", "in the other program"),
         ("deadlock", "Deadlock", "", "pg_advisory_xact_lock"),
     ] {
         let audit = judged(&known_job(name), true, None);

@@ -38,7 +38,7 @@ fn asyncpgs_statement_is_followed_from_its_preparation() {
     let chunks = chunks(include_str!("asyncpg.capture"));
     assert_eq!(
         transcript(&offline(), &chunks),
-        ["MayBlock: SELECT pg_try_advisory_lock($1) -> t (first rows)"; 2]
+        [7, -8].map(|key| format!("MayBlock: SELECT pg_try_advisory_lock({key}) -> t (first rows)"))
     );
     let (requests, _) = decode(&offline(), &chunks, |chunk| vec![chunk]);
     assert_eq!(requests[0].signature, requests[1].signature);

@@ -11,6 +11,7 @@ use fencepost_scenarios::internal::job::{Anomaly, Cycle, Difference, Harm};
 use super::{Basis, History, Operation, Race, StaleRead};
 use crate::job::explanation::access::Verb;
 use crate::job::record::exchange::Server;
+use crate::job::record::state::Row;
 use crate::job::record::{A, B};
 
 /// The requests that a timeline must show, by their indices in the record. Those of the cycle have a number.
@@ -74,7 +75,49 @@ impl History<'_> {
                 ..difference.clone()
             };
         }
-        differences
+        self.duplicates(race).into_iter().chain(differences).collect()
+    }
+
+    /// Returns the number of rows with the values that a responsible check has found missing. The comparison
+    /// counts only rows that are equal in every column, and so reports one of two duplicates as a single extra row.
+    fn duplicates(&self, Race { anomaly, read, .. }: Race<'_>) -> Option<Difference> {
+        if anomaly != Anomaly::DuplicateInsert || !matches!(self.basis, Basis::Read(_)) {
+            return None;
+        }
+        let checked = |row: &Row| -> Option<Vec<String>> {
+            let cell = |(column, value): (&String, &String)| {
+                row.value(column)
+                    .filter(|own| own.eq_ignore_ascii_case(value))
+                    .map(|own| format!("{column} = {own}"))
+            };
+            read.access.values.iter().map(cell).collect()
+        };
+        let added = self
+            .record
+            .state
+            .rows
+            .iter()
+            .filter(|(row, count)| *count > 0 && row.place.bare_name() == read.access.place);
+        let matching: Vec<_> = added.filter_map(|(row, count)| Some((checked(row)?, count))).collect();
+        let (cells, _) = matching.first().filter(|(cells, _)| !cells.is_empty())?;
+        let has_cells = |difference: &&Difference| {
+            difference.is_count
+                && self.concerns(read, difference)
+                && cells.iter().all(|cell| difference.row.split(", ").any(|own| own == cell))
+        };
+        let counted: Vec<_> = self.differences.iter().filter(has_cells).collect();
+        let surplus_of = |difference: &&Difference| {
+            Some(difference.actual.parse::<i64>().ok()? - difference.expected.parse::<i64>().ok()?)
+        };
+        let (actual, surplus): (i64, i64) = (
+            matching.iter().map(|(_, count)| count).sum(),
+            counted.iter().map(surplus_of).sum::<Option<_>>()?,
+        );
+        let first = *counted
+            .first()
+            .filter(|first| first.row != cells.join(", ") && (1..actual).contains(&surplus))?;
+        let (row, expected) = (cells.join(", "), (actual - surplus).to_string());
+        Some(Difference { row, actual: actual.to_string(), expected, harm: Harm::Doubled, ..first.clone() })
     }
 
     /// Returns the column that the instances contend for, or else its table or key.
@@ -136,7 +179,15 @@ impl History<'_> {
             Anomaly::WriteSkew | Anomaly::DuplicateInsert
                 if read.index < write.index && !read.waits_past(write) =>
             {
-                [counterpart(act, write), None]
+                // Two instances of one program make the same check, which need not be the other's latest read.
+                let mut earlier = self
+                    .operations
+                    .iter()
+                    .filter(|other| other.sent.instance == write.sent.instance && other.index < write.index);
+                let same_check = earlier.rfind(|other| {
+                    other.sent.id.fingerprint == read.sent.id.fingerprint && other.may_overlap(act)
+                });
+                [same_check.or_else(|| counterpart(act, write)), None]
             }
             _ => [None; 2],
         };

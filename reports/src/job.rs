@@ -427,7 +427,7 @@ fn steps(events: &[Event]) -> Block {
             EventKind::Release => "; releases the lock",
             _ => "",
         };
-        let values = Vec::from_iter(it.stale_values.iter().map(key_steps::stale_value)).join(", ");
+        let values = key_steps::stale_values(it);
         let result = if values.is_empty() { one_line(&it.result) } else { values };
         let (time, result) = (format!("{:.3} s", it.time.as_secs_f64()), format!("{result}{meaning}"));
         [time, actor(it).to_owned(), action(it), result]

@@ -32,7 +32,8 @@ pub(crate) struct Attempt<'a> {
 }
 
 impl Attempt<'_> {
-    /// Audits the job, and does so a second time if it has failed after its driver asked PostgreSQL for TLS.
+    /// Audits the job, and does so a second time if it has failed after its driver asked PostgreSQL for TLS,
+    /// or if its service keeps something in memory from one run to the next.
     pub(crate) fn judge(&mut self, untested: &JobAudit) -> Judged {
         let (mut result, mut handshakes) = self.search_with_handshakes(untested);
         if output_of_failure(&result).is_some()
@@ -43,6 +44,14 @@ impl Attempt<'_> {
             // A driver may also reject the parameter, and TLS is then still the problem.
             if retry_handshakes.logins > handshakes.logins || output_of_failure(&retry).is_none() {
                 (result, handshakes) = (retry, retry_handshakes);
+            }
+        }
+        if output_of_failure(&result).is_some() && self.testbed.has_stateful_service() {
+            self.testbed.pace.restarts_services = true;
+            (result, handshakes) = self.search_with_handshakes(untested);
+            if let Ok((audit, _)) = &mut result {
+                let note = "The service accepted a request once and refused it after the data was reset, so it was restarted for each run.";
+                audit.notes.push(note.to_owned());
             }
         }
         // The proxies cannot read compressed requests, and so never held them. No verdict then stands.

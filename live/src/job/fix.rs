@@ -26,6 +26,7 @@ mod constraint;
 mod second_item;
 mod section;
 
+use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{Condition, Finding, Fix, FixStatus, Job, JobAudit};
 
 use self::assessment::Assessment;
@@ -72,7 +73,7 @@ impl<'a> FixSearch<'_, 'a> {
             }
             let assessment =
                 self.attempt(&patch, &baseline, &format!("trying fix {number} of up to {count}"));
-            let Assessment { status, evidence, has_errors, repeats_only } =
+            let Assessment { status, evidence, has_errors, leaves_other_work } =
                 assessment.unwrap_or_else(Assessment::of_error);
             fixes.push(match status {
                 // The right key may be one that only the job's code can derive.
@@ -85,11 +86,11 @@ impl<'a> FixSearch<'_, 'a> {
                 _ => Fix { status, evidence, ..fix },
             });
             // A constraint assumes something about the user's data, and a caller that fails needs more code.
-            let is_enough = !has_errors && !matches!(patch, Patch::Constraint { .. });
+            let is_enough = !has_errors && !is_conditional && !matches!(patch, Patch::Constraint { .. });
             if is_enough && status == FixStatus::Works || self.testbed.is_stopped() {
                 break;
             }
-            needs_only_key |= is_enough && repeats_only;
+            needs_only_key |= is_enough && leaves_other_work;
         }
         fixes
     }
@@ -216,30 +217,27 @@ impl<'a> FixSearch<'_, 'a> {
                 "The job could not be run without it, for comparison.",
             ));
         }
-        // The search ends at its first failure. If that is in other data, only a search that leaves this out can
-        // show whether the reported race is gone.
-        let reported = self.finding.differences.first().map(|first| &first.place);
-        let failure = audit
-            .failure()
-            .filter(|failure| failure.condition == self.condition)
-            .and_then(|failure| failure.finding.as_ref());
-        let is_elsewhere = |place: &&String| {
-            failure.is_some_and(|other| {
-                !other.differences.is_empty()
-                    && other.differences.iter().all(|difference| difference.place != **place)
-            })
+        let failure = audit.failure().filter(|failure| failure.condition == self.condition);
+        let failure = failure.and_then(|failure| failure.finding.as_ref());
+        let other_race = match (failure, self.finding.differences.first()) {
+            // Equal values are tried only once different ones have passed.
+            (Some(other), _) if other.schedule.is_equal && !self.finding.schedule.is_equal => true,
+            // The search ends at its first failure. If that is in other data, only a search that leaves this out
+            // can show whether the reported race is gone.
+            (Some(other), Some(reported))
+                if !other.differences.is_empty()
+                    && other.differences.iter().all(|difference| difference.place != reported.place) =>
+            {
+                let (narrowed, _) = self.audit(before, stage, std::slice::from_ref(&reported.place))?;
+                narrowed
+                    .results
+                    .iter()
+                    .any(|result| (result.condition, result.status) == (self.condition, Status::Passed))
+            }
+            _ => false,
         };
-        let narrowed = reported
-            .filter(is_elsewhere)
-            .map(|place| self.audit(before, stage, std::slice::from_ref(place)))
-            .transpose()?;
         let waiter = after.iter().find_map(|result| result.waiter.as_ref());
-        Ok(Assessment::of(
-            audit,
-            narrowed.as_ref().map_or(audit, |(narrowed, _)| narrowed),
-            self.condition,
-            waiter,
-        ))
+        Ok(Assessment::of(audit, self.condition, other_race, waiter))
     }
 
     fn serial_runs_of(&mut self, variants: &'a [Variant]) -> Result<Vec<SearchResult>, Error> {

@@ -62,7 +62,7 @@ fn lines_of(event: &Event, earlier: &[&Event], width: usize) -> Vec<String> {
         EventKind::Acquire => "(takes the lock)".to_owned(),
         EventKind::Release => "(releases the lock)".to_owned(),
         _ if !event.stale_values.is_empty() => {
-            format!("→ {}", Vec::from_iter(event.stale_values.iter().map(stale_value)).join(", "))
+            format!("→ {}", stale_values(event))
         }
         // The response to a write or a commit is only an acknowledgement.
         EventKind::Write => String::new(),
@@ -92,7 +92,11 @@ fn lines_of(event: &Event, earlier: &[&Event], width: usize) -> Vec<String> {
         .map(String::from),
     );
     let last = request.pop().unwrap_or_default();
-    request.extend(joined(last, " ", outcome, width));
+    match length(&outcome) > width {
+        true => request
+            .extend([last].into_iter().chain(textwrap::wrap(&outcome, width).into_iter().map(String::from))),
+        false => request.extend(joined(last, " ", outcome, width)),
+    }
     let (place, rest) = match (&event.location, &request[..]) {
         (None, _) => return request,
         (Some(location), [first, rest @ ..]) if is_quoted => {
@@ -110,10 +114,16 @@ pub(super) fn place_of(location: &Location) -> String {
     one_line(&if has_name { format!("{location} in {}", location.function) } else { location.to_string() })
 }
 
-pub(super) fn stale_value(StaleValue { name, actual, serial }: &StaleValue) -> String {
-    let [actual, serial] = [actual, serial].map(|value| shorten(&one_line(value), VALUE_WIDTH));
-    let name = if name.is_empty() { String::new() } else { format!("{} = ", one_line(name)) };
-    format!("{name}{actual} ({serial} in a serial run)")
+/// Returns a text such as `used = 7 (8 in a serial run)`, or nothing for any event but the responsible read.
+pub(super) fn stale_values(event: &Event) -> String {
+    let describe = |StaleValue { name, actual, serial }: &StaleValue| {
+        let [actual, serial] = [actual, serial].map(|value| shorten(&one_line(value), VALUE_WIDTH));
+        // The request for a key has just named it.
+        let is_named = name.is_empty() || event.action.split(' ').skip(1).eq([name]);
+        let name = if is_named { String::new() } else { format!("{} = ", one_line(name)) };
+        format!("{name}{actual} ({serial} in a serial run)")
+    };
+    Vec::from_iter(event.stale_values.iter().map(describe)).join(", ")
 }
 
 /// Shortens a request. Beyond `width`, an ORM's SQL loses its quotes, its qualifiers and its list of columns. Beyond

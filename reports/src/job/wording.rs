@@ -314,6 +314,10 @@ pub(super) fn difference(it: &Difference, other: &str) -> String {
         (true, Storage::Redis) => {
             format!("The key {place} has {}{with}, but {expected} {other}.", number("item"))
         }
+        // These counts leave out any prepared rows that look the same.
+        (true, _) if it.harm <= Harm::Lost => {
+            format!("The table {place} gets {}{with}, but {expected} {other}.", number("new row"))
+        }
         (true, _) => format!("The table {place} has {}{with}, but {expected} {other}.", number("row")),
         (false, Storage::Http) => format!("{place} got {actual}, but {expected} {other}."),
         (false, Storage::Redis) if name == place => {

@@ -11,10 +11,10 @@ use std::time::{Duration, Instant};
 use super::run::{Halt, QUIET, Run, Until};
 use super::testbed::Testbed;
 use crate::job::comparison::normaliser::Normaliser;
-use crate::job::record::Program;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::serial::{ClockAdvance, Order, SerialRun};
 use crate::job::record::state::{Row, State};
+use crate::job::record::{Ending, Program};
 use crate::job::runner::{Abort, Purpose};
 
 /// The number of requests after each of which the state is read. Each reading queries every server, so beyond
@@ -95,6 +95,10 @@ fn run_once(testbed: &mut Testbed<'_>, order: &Order, purpose: Purpose) -> Resul
         let observations =
             if purpose == Purpose::Observe { observe(&mut run, index)? } else { BTreeMap::new() };
         run.complete(&[index])?;
+        if index == 0 && run.is_service(index) {
+            let has_succeeded = run.ending(index).is_some_and(Ending::is_success);
+            run.testbed.first_responses.insert((program, has_succeeded));
+        }
         let state = run.checked_state()?;
         state.rows.learn_secrets(run.testbed.secrets);
         let (ending, output, exchanges) = (run.ending(index).cloned(), run.output(index), sent(&run, index));

@@ -12,6 +12,7 @@ mod fix;
 mod sampling;
 mod service;
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -52,6 +53,8 @@ pub(crate) struct Pace {
     pub(crate) settles_after: [Option<Duration>; 2],
     /// Whether the processes of a run can start together, and wait at their first request.
     pub(crate) starts_together: bool,
+    /// Whether each run needs a new service, because one that keeps running remembers data that is then reset.
+    pub(crate) restarts_services: bool,
 }
 
 /// The environment in which instances run, and the knowledge about running them that outlasts one run.
@@ -65,6 +68,8 @@ pub(crate) struct Testbed<'a> {
     pub(crate) pace: Pace,
     /// Whether the job has notified a channel whose name is computed, so that its messages are unknown.
     pub(crate) has_unknown_channel: bool,
+    /// Each program that is a service, with whether a request to it on the prepared data has succeeded.
+    pub(super) first_responses: BTreeSet<(Program, bool)>,
     /// The values of the placeholders for the job and for its rival.
     identities: [Identity; 2],
     /// Whether both get the first of those identities.
@@ -117,8 +122,14 @@ impl<'a> Testbed<'a> {
             services: Default::default(),
             servers,
             mask: Mask::new(),
-            pace: Pace { quiet: Duration::ZERO, settles_after: [None; 2], starts_together: true },
+            pace: Pace {
+                quiet: Duration::ZERO,
+                settles_after: [None; 2],
+                starts_together: true,
+                restarts_services: false,
+            },
             has_unknown_channel: false,
+            first_responses: BTreeSet::new(),
             identities: [1, 2].map(Identity::new),
             is_equal: false,
             first_runs: None,
@@ -198,6 +209,13 @@ impl<'a> Testbed<'a> {
     pub(crate) fn is_service(&self, program: Program) -> bool {
         let (_, request) = self.program(program);
         request.is_some()
+    }
+
+    /// Returns `true` if a service has both accepted and refused the same request on the same data.
+    pub(crate) fn has_stateful_service(&self) -> bool {
+        self.first_responses
+            .iter()
+            .any(|&(program, succeeded)| self.first_responses.contains(&(program, !succeeded)))
     }
 
     /// Returns the program that the second of two instances runs.
@@ -299,7 +317,7 @@ impl<'a> Testbed<'a> {
             return Err(Error::Interrupted);
         }
         // A lock that outlasts a run is held by a service's connection, and would block the next run.
-        if !self.servers.session_locks()?.is_empty() {
+        if self.pace.restarts_services || !self.servers.session_locks()?.is_empty() {
             self.services = Default::default();
         }
         // Leftover sessions can be ended only if no service still needs its connections.

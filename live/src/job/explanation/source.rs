@@ -4,8 +4,8 @@
 //!
 //! - The *sender* among the threads is the one whose stack is different at the requests before and after. A thread
 //!   that only waits, such as a server's main one, has the same stack each time.
-//! - The *line* is the sender's innermost one in the job's own files, unless that is a helper through which other
-//!   callers send other statements.
+//! - The *line* is the sender's innermost one in the job's own files, unless that is a helper: its caller has the
+//!   statement's text, or other callers send other statements through it.
 //!
 //! ```text
 //! SELECT …    driver.py:9 < db.py:4 < stock.py:41     stock.py:41
@@ -24,7 +24,7 @@ use fencepost_scenarios::internal::job::Location;
 
 use self::origin::{Origin, Origins};
 use crate::job::record::Record;
-use crate::job::record::exchange::Exchange;
+use crate::job::record::exchange::{Exchange, words_of};
 use crate::job::record::stack::{Frame, Samples, Stack};
 
 /// The longest line of source code that is quoted. A longer one is left out, since a cut could hide a secret from
@@ -74,7 +74,8 @@ pub(crate) fn locations_of(record: &Record, samples: &Samples, directory: &Path)
 /// Returns the stack that has sent a request. `others` are the stacks at its neighbours.
 fn sender<'s>(stacks: &'s [Stack], others: &[&Vec<Stack>], origins: &mut Origins) -> Option<&'s Stack> {
     if let [only] = stacks {
-        return Some(only);
+        // An event loop whose tasks are unknown looks the same at every request.
+        return Some(only).filter(|_| others.is_empty() || others.iter().any(|other| !other.contains(only)));
     }
     let moved = |stack: &&Stack| !others.is_empty() && others.iter().all(|other| !other.contains(stack));
     let mut movers: Vec<&Stack> = stacks.iter().filter(moved).collect();
@@ -123,6 +124,9 @@ fn frame_of<'c>(call: &Call<'c>, all: &[Call<'c>]) -> Option<&'c Frame> {
     if leads_to_all && all.iter().any(|other| other.own.len() > call.own.len()) {
         return None;
     }
+    if let Some(frame) = call.own.iter().find(|frame| has_statement(frame, call.fingerprint)) {
+        return Some(frame);
+    }
     let is_helper = |depth: usize| {
         all.iter().any(|other| {
             other.fingerprint != call.fingerprint
@@ -132,6 +136,19 @@ fn frame_of<'c>(call: &Call<'c>, all: &[Call<'c>]) -> Option<&'c Frame> {
     };
     let depth = (0..call.own.len()).find(|depth| depth + 1 == call.own.len() || !is_helper(*depth))?;
     Some(call.own[depth])
+}
+
+/// Returns `true` if the call at a frame has the first words of a statement as its text.
+fn has_statement(frame: &Frame, fingerprint: &str) -> bool {
+    const WORDS: usize = 3;
+    let text = fs::read_to_string(&frame.file).unwrap_or_default().to_lowercase();
+    let mut lines = text.lines().skip(frame.line.saturating_sub(1));
+    let first = lines.next().unwrap_or_default();
+    // An argument can begin on the next line.
+    let second = lines.next().filter(|_| first.matches('(').count() > first.matches(')').count());
+    let source: Vec<_> = words_of(first).chain(words_of(second.unwrap_or_default())).collect();
+    let opening: Vec<_> = words_of(fingerprint).filter(|word| *word != "begin").take(WORDS).collect();
+    source.windows(WORDS).any(|words| words == opening)
 }
 
 /// Returns the innermost frame in a package that has a line of its own for most kinds of request. A driver or an
@@ -209,9 +226,27 @@ mod tests {
     }
 
     #[test]
+    fn a_thread_that_never_moves_gives_no_line() {
+        assert_eq!(lines(&["loop:7 app:2", "loop:7 app:2"]), "- -");
+    }
+
+    #[test]
     fn a_helper_is_skipped_but_not_a_line_that_sends_two_statements() {
         assert_eq!(lines(&["orm:9 db:4 app:41", "orm:9 db:4 app:43"]), "app:41 app:43");
         assert_eq!(lines(&["orm:8 db:4 app:41", "orm:9 db:4 app:41"]), "db:4 db:4");
+    }
+
+    #[test]
+    fn a_call_has_a_statement_on_its_own_line_or_as_an_argument_on_the_next() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, "run(sql)\none('SELECT id, n FROM t')\none(\n'select id, n from t')").unwrap();
+        let has = |line| {
+            has_statement(
+                &Frame { file: file.path().into(), line, function: String::new() },
+                "select id , n from t",
+            )
+        };
+        assert_eq!([1, 2, 3].map(has), [false, true, true]);
     }
 
     #[test]

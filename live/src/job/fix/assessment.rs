@@ -17,13 +17,14 @@ pub(super) struct Assessment {
     pub(super) evidence: String,
     /// Whether the loser of a race fails with an error.
     pub(super) has_errors: bool,
-    /// Whether all that remains is a call that is repeated after a fault, which no other lock would prevent.
-    pub(super) repeats_only: bool,
+    /// Whether the failure that remains is one that no other lock at this read would prevent: another race, or a
+    /// call that is repeated after a fault.
+    pub(super) leaves_other_work: bool,
 }
 
 impl Assessment {
     pub(super) fn new(status: FixStatus, evidence: &str) -> Assessment {
-        Assessment { status, evidence: evidence.to_owned(), has_errors: false, repeats_only: false }
+        Assessment { status, evidence: evidence.to_owned(), has_errors: false, leaves_other_work: false }
     }
 
     pub(super) fn of_error(error: Error) -> Assessment {
@@ -34,32 +35,36 @@ impl Assessment {
         }
     }
 
-    /// Assesses a fix for a failure under `condition`. `on_reported_data` is the `audit`, or one that has compared
-    /// only the data of the reported race. `waiter` is the ending of an instance that had to wait.
+    /// Assesses a fix for a failure under `condition`. `has_other_race` says that the audit's failure under that
+    /// condition is not the reported one. `waiter` is the ending of an instance that had to wait.
     pub(super) fn of(
         audit: &JobAudit,
-        on_reported_data: &JobAudit,
         condition: Condition,
+        has_other_race: bool,
         waiter: Option<&Ending>,
     ) -> Assessment {
-        let result_of = |audit: &JobAudit, condition| {
-            audit.results.iter().find(|result| result.condition == condition).cloned()
-        };
-        let reported = result_of(on_reported_data, condition);
-        if let Some(failure) = audit.failure() {
-            return match reported.is_some_and(|result| result.status == Status::Passed) {
-                true => Assessment::remaining(failure),
-                false => Assessment::new(
+        let result_of = |condition| audit.results.iter().find(|result| result.condition == condition);
+        let reported = result_of(condition);
+        match audit.failure() {
+            Some(failure) if has_other_race => {
+                return Assessment { leaves_other_work: true, ..Assessment::remaining(failure) };
+            }
+            Some(failure) if reported.is_some_and(|result| result.status == Status::Passed) => {
+                return Assessment::remaining(failure);
+            }
+            Some(failure) => {
+                return Assessment::new(
                     FixStatus::Fails,
                     &format!("The job still fails {}.", failure.condition.circumstance()),
-                ),
-            };
+                );
+            }
+            None => {}
         }
         if let Some(doubt) = Assessment::undecided(audit) {
             return doubt;
         }
         // The evidence must still say what becomes of the loser, and if the condition that failed did not arise.
-        let error = result_of(audit, Condition::Errors).and_then(|result| result.finding);
+        let error = result_of(Condition::Errors).and_then(|result| result.finding.as_ref());
         let loser = match (&error, waiter) {
             (Some(finding), _) => format!(" In a race, {}", finding.message),
             (None, Some(ending)) => {
@@ -83,9 +88,11 @@ impl Assessment {
             Some(first) => format!("{} is wrong", first.name),
             None => "the job fails".to_owned(),
         };
-        let evidence = format!("Another failure remains: {damage} {}.", condition.circumstance());
-        let repeats_only = repeats_only(differences) && *condition != Condition::Order;
-        Assessment { repeats_only, ..Assessment::new(FixStatus::Partial, &evidence) }
+        let is_equal = finding.as_ref().is_some_and(|finding| finding.schedule.is_equal);
+        let values = if is_equal { " That is with equal values for the placeholders." } else { "" };
+        let evidence = format!("Another failure remains: {damage} {}.{values}", condition.circumstance());
+        let leaves_other_work = repeats_only(differences) && *condition != Condition::Order;
+        Assessment { leaves_other_work, ..Assessment::new(FixStatus::Partial, &evidence) }
     }
 
     /// Returns the assessment for an audit that has no failure and yet no pass.

@@ -51,10 +51,18 @@ pub(super) fn find_second_item(
     }
 
     let mut outcome = SecondItem::Needless;
+    // The data of the race comes first. Any other search by a value is mostly a framework's, for one row.
+    let raced = history.race().map(|race| &race.read.access.place);
+    copies.sort_by_key(|(read, _)| Some(&read.access.place) != raced);
     for (read, copy) in copies.into_iter().take(ROWS_MAX) {
-        if testbed.change_prepared_data(&copy.add).is_err() {
-            // A search by some value may well be one for a unique value.
-            if !read.access.terms.iter().any(|term| matches!(term, Term::Equal(..)) && !term.is_word()) {
+        if let Err(refusal) = testbed.change_prepared_data(&copy.add) {
+            // The query finds one row at most if the server names its column as the one that must be unique.
+            let refusal = refusal.to_string().to_lowercase();
+            let is_unique = |term: &Term| matches!(term, Term::Equal(column, _) if refusal.contains(&column.replace(['"', '`'], "").to_lowercase()));
+            if !read.access.terms.iter().any(is_unique)
+                && (Some(&read.access.place) == raced
+                    || read.access.terms.iter().all(|term| !matches!(term, Term::Equal(..))))
+            {
                 outcome = SecondItem::Impossible(copy.table);
             }
             continue;

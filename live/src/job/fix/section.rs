@@ -17,7 +17,7 @@ use fencepost_logs::internal::{Secrets, pattern};
 use fencepost_scenarios::internal::job::{Anomaly, Location};
 
 use super::candidates::Candidate;
-use crate::job::explanation::access::Term;
+use crate::job::explanation::access::{Term, Verb};
 use crate::job::explanation::cycle::{History, Operation, Race};
 use crate::job::explanation::source::Locations;
 use crate::job::record::exchange::{Exchange, Server, words_of};
@@ -283,7 +283,20 @@ impl<'h> CriticalSection<'h> {
             }
             let mut texts = BTreeSet::new();
             anchors.retain(|anchor| texts.insert(anchor.text()));
-            self.in_transaction("Add FOR UPDATE to {}", &anchors, &[], clauses(&reads), "")
+            // An upsert shows that the row can be missing in other data.
+            let act = self.race.act;
+            let is_conditional = act.access.place == read.access.place
+                && act.sent.id.fingerprint.starts_with("insert")
+                && act.access.verb == Verb::Change;
+            let proviso = if is_conditional {
+                "It locks nothing while the row is missing, so create the row first."
+            } else {
+                ""
+            };
+            Candidate {
+                is_conditional,
+                ..self.in_transaction("Add FOR UPDATE to {}", &anchors, &[], clauses(&reads), proviso)
+            }
         };
         choices.into_iter().map(locking).collect()
     }

@@ -174,12 +174,20 @@ pub(crate) fn serve(mut stream: TcpStream, effects: &Mutex<Effects>) {
         }
         for call in calls.drain(..) {
             let has_body = call.method != "HEAD";
+            // PHP's streams read to the end of the connection, whatever the length.
+            let is_last = call
+                .headers
+                .iter()
+                .any(|(name, value)| name == "connection" && value.eq_ignore_ascii_case("close"));
             let body = Some(lock(effects).apply(call)).filter(|_| has_body).unwrap_or_default();
             let head = format!(
                 "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: {}",
                 body.len()
             );
             let _ = stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes());
+            if is_last {
+                return;
+            }
         }
     }
 }

@@ -65,14 +65,18 @@ impl<'a> FixSearch<'_, 'a> {
     pub(crate) fn run(&mut self, search_results: Vec<SearchResult>, candidates: Vec<Candidate>) -> Vec<Fix> {
         (self.testbed.operator.stage)("preparing to try fixes");
         let (baseline, count) = (self.baseline(search_results), candidates.len());
-        let (mut fixes, mut needs_only_key) = (Vec::new(), false);
-        for (Candidate { fix, patch, is_conditional }, number) in candidates.into_iter().zip(1..) {
+        // Once a patch has ended the race, only a key is tried, and together with that patch.
+        let (mut fixes, mut ending_patch) = (Vec::new(), None::<Patch>);
+        for (Candidate { mut fix, patch, is_conditional }, number) in candidates.into_iter().zip(1..) {
             let is_key = matches!(patch, Patch::IdempotencyKey);
-            if needs_only_key && !is_key {
-                continue;
+            match ending_patch {
+                Some(_) if is_key => fix.change += " Do so in addition to the fix that ends the race.",
+                Some(_) => continue,
+                None => {}
             }
+            let applied = ending_patch.as_ref().unwrap_or(&patch);
             let assessment =
-                self.attempt(&patch, &baseline, &format!("trying fix {number} of up to {count}"));
+                self.attempt(applied, is_key, &baseline, &format!("trying fix {number} of up to {count}"));
             let Assessment { status, evidence, has_errors, leaves_other_work } =
                 assessment.unwrap_or_else(Assessment::of_error);
             fixes.push(match status {
@@ -90,7 +94,7 @@ impl<'a> FixSearch<'_, 'a> {
             if is_enough && status == FixStatus::Works || self.testbed.is_stopped() {
                 break;
             }
-            needs_only_key |= is_enough && leaves_other_work;
+            ending_patch = ending_patch.or((is_enough && leaves_other_work).then_some(patch));
         }
         fixes
     }
@@ -127,11 +131,17 @@ impl<'a> FixSearch<'_, 'a> {
     }
 
     /// Applies a patch, and audits the job on all the data for which a pass is claimed.
-    fn attempt(&mut self, patch: &Patch, baseline: &Baseline, stage: &str) -> Result<Assessment, Error> {
+    fn attempt(
+        &mut self,
+        patch: &Patch,
+        has_key: bool,
+        baseline: &Baseline,
+        stage: &str,
+    ) -> Result<Assessment, Error> {
         if self.testbed.is_stopped() {
             return Err(Error::Interrupted);
         }
-        self.testbed.apply(patch)?;
+        self.testbed.apply(patch, has_key)?;
         // A fix is likelier to fail on a list, and a failure takes less time than a pass. The copy of a row may be
         // one that a constraint rightly refuses.
         let item = if matches!(patch, Patch::Constraint { .. }) {

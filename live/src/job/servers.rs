@@ -318,6 +318,10 @@ impl Servers {
         self.endpoints.iter().for_each(|(_, endpoint)| lock(&endpoint.state).derives_keys = is_on);
     }
 
+    pub(crate) fn derives_keys(&self) -> bool {
+        self.endpoints.iter().any(|(_, endpoint)| lock(&endpoint.state).derives_keys)
+    }
+
     /// Returns `true` if the prepared data has a table in the job's database.
     pub(crate) fn has_tables(&self) -> bool {
         self.tables.as_ref().is_some_and(|tables| tables.count() > 0)

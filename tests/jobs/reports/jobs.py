@@ -1,10 +1,8 @@
 """Jobs whose explanation or fix is easy to get wrong. The argument names one."""
 
-import os
 import sys
 
 import psycopg
-import redis
 
 
 def bill_each() -> None:
@@ -17,11 +15,10 @@ def bill_each() -> None:
 
 
 def bill_in_snapshot() -> None:
-    """Also tells Redis, which no rollback takes back. The driver begins each transaction by itself."""
+    """The driver begins each transaction by itself, so even the statement of a lock takes the snapshot."""
     with psycopg.connect() as connection:
         connection.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
         if connection.execute("SELECT count(*) FROM charges WHERE amount > 0").fetchone() == (0,):
-            redis.Redis.from_url(os.environ["REDIS_URL"]).incr("charges")
             connection.execute("INSERT INTO charges (invoice_id, amount) VALUES (1, 30)")
 
 

@@ -30,9 +30,6 @@ use crate::job::record::stack::{Frame, Samples, Stack};
 /// The longest line of source code that is quoted. A longer one is left out, since a cut could hide a secret from
 /// the redaction.
 const SOURCE_MAX: usize = 1_000;
-/// The least number of kinds of request that an installed package must send from lines of their own to count as
-/// the application.
-const PACKAGE_LINES_MIN: usize = 3;
 
 /// The location of each request that has one, by its index in the record.
 pub(crate) type Locations = BTreeMap<usize, Location>;
@@ -59,7 +56,11 @@ pub(crate) fn locations_of(record: &Record, samples: &Samples, directory: &Path)
     let mut origins = Origins::new(directory);
     let stacks_at = |sent: &Exchange| samples.get(&(sent.instance, sent.id.clone()));
     let mut calls = Vec::new();
-    for (index, sent) in record.exchanges.iter().enumerate() {
+    // A driver inspects the catalogue and commits from lines of its own, and would look like an application.
+    let is_work = |sent: &Exchange| {
+        !sent.is_of_catalogue && !["commit", "rollback", "sync"].contains(&&*sent.id.fingerprint)
+    };
+    for (index, sent) in record.exchanges.iter().enumerate().filter(|(_, sent)| is_work(sent)) {
         let others: Vec<_> = neighbours(record, index).into_iter().flatten().filter_map(stacks_at).collect();
         let sender = stacks_at(sent).and_then(|stacks| sender(stacks, &others, &mut origins));
         calls.extend(sender.map(|stack| Call::new(index, &sent.id.fingerprint, stack, &mut origins)));
@@ -152,14 +153,18 @@ fn has_statement(frame: &Frame, fingerprint: &str) -> bool {
 }
 
 /// Returns the innermost frame in a package that has a line of its own for most kinds of request. A driver or an
-/// ORM sends them all from a few lines. The innermost package is never taken, since it always is one of those.
+/// ORM sends them all from a few lines.
 fn frame_in_application<'c>(call: &Call<'c>, all: &[Call<'c>]) -> Option<&'c Frame> {
-    let is_application = |package: &Origin| {
+    let is_application = |depth: usize, package: &Origin| {
         let uses = all.iter().filter_map(|other| Some((other.fingerprint, other.frame_in(package)?)));
         let (kinds, lines): (BTreeSet<_>, BTreeSet<_>) = uses.unzip();
-        kinds.len().min(lines.len()) >= PACKAGE_LINES_MIN && 2 * lines.len() > kinds.len()
+        // The innermost package is a driver or an ORM. The next may be an ORM, which can have a line for reads and
+        // one for writes, and so needs more evidence than those beyond it.
+        let lines_min = [usize::MAX, 4, 2][depth.min(2)];
+        kinds.len().min(lines.len()) >= lines_min && 2 * lines.len() > kinds.len()
     };
-    call.in_packages.iter().skip(1).find(|(package, _)| is_application(package)).map(|(_, frame)| *frame)
+    let mut packages = call.in_packages.iter().enumerate();
+    packages.find(|(depth, (package, _))| is_application(*depth, package)).map(|(_, (_, frame))| *frame)
 }
 
 /// Reads a frame's line. Returns `None` if the file has no such line, as when it has changed since it was built.
@@ -200,7 +205,7 @@ mod tests {
         let (mut exchanges, mut samples) = (Vec::new(), Samples::new());
         for (index, stacks) in requests.iter().enumerate() {
             let mut sent = Exchange::new(0, (crate::job::record::exchange::Server::Postgres, 0, 0), &[]);
-            sent.id.fingerprint = index.to_string();
+            (sent.id.fingerprint, sent.is_of_catalogue) = (index.to_string(), false);
             let stacks = stacks.split(" | ").map(|stack| stack.split(' ').map(frame).collect());
             samples.insert((0, sent.id.clone()), stacks.collect());
             exchanges.push(sent);
@@ -258,5 +263,6 @@ mod tests {
     fn an_installed_application_is_told_from_its_orm() {
         let requests = [1, 2, 3].map(|line| format!("driver:7 orm:9 shop:{line} web:5 app:2"));
         assert_eq!(lines(&requests.each_ref().map(String::as_str)), "shop:1 shop:2 shop:3");
+        assert_eq!(lines(&["driver:7 orm:8 app:2", "driver:7 orm:9 app:2"]), "app:2 app:2");
     }
 }

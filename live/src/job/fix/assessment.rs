@@ -61,7 +61,8 @@ impl Assessment {
             None => {}
         }
         if let Some(doubt) = Assessment::undecided(audit) {
-            return doubt;
+            let ends_race = reported.is_some_and(|result| result.status == Status::Passed);
+            return Assessment { status: if ends_race { FixStatus::Partial } else { doubt.status }, ..doubt };
         }
         // The evidence must still say what becomes of the loser, and if the condition that failed did not arise.
         let error = result_of(Condition::Errors).and_then(|result| result.finding.as_ref());

@@ -125,9 +125,11 @@ pub(super) fn constraint_for(
     // A number can be a status too, and nothing in one run tells that from an ID.
     let may_have_status = keys.len() > 1 && has_doubtful_key;
     let may_be_limit = aggregates.contains_key("count");
-    let is_conditional = may_have_status || may_be_limit;
+    let is_position = aggregates.contains_key("max");
+    let is_conditional = may_have_status || may_be_limit || is_position;
     let provisos = [
         may_be_limit.then_some(" The job counts these rows, and the audit cannot tell such a rule from a limit that happens to be 1."),
+        is_position.then_some(" It also refuses any code that renumbers the rows one at a time."),
         may_have_status.then_some(
             " It applies to every value of each column. If the rule holds for only one value, such as a status, move that term to the \
              WHERE clause of a partial index.",

@@ -11,6 +11,7 @@ use crate::job::execution::testbed::Testbed;
 use crate::job::explanation::access::Term;
 use crate::job::explanation::cycle::{Basis, History, Operation};
 use crate::job::record::JOB;
+use crate::job::record::exchange::words_of;
 use crate::job::record::serial::Order;
 use crate::job::record::state::Cell;
 use crate::job::runner::{Abort, Purpose, Runner};
@@ -24,7 +25,7 @@ const ROWS_MAX: usize = 3;
 pub(super) enum SecondItem {
     /// The job has no list, or its data already has several items.
     Needless,
-    /// The one row of a list in this table cannot be copied, as when it has a unique column.
+    /// The one row of a list in this table cannot be copied, as when a unique column refers to another table.
     Impossible(String),
     Found(RowCopy),
 }
@@ -45,8 +46,8 @@ pub(super) fn find_second_item(
     let mut copies: Vec<(&Operation<'_>, RowCopy)> = Vec::new();
     // A framework's own queries come first, so the job's are taken from the end.
     for read in history.operations.iter().rev() {
-        let copy =
-            copy_for(read, testbed).filter(|copy| copies.iter().all(|(_, known)| known.table != copy.table));
+        let copy = copy_for(read, testbed, "")
+            .filter(|copy| copies.iter().all(|(_, known)| known.table != copy.table));
         copies.extend(copy.map(|copy| (read, copy)));
     }
 
@@ -54,18 +55,24 @@ pub(super) fn find_second_item(
     // The data of the race comes first. Any other search by a value is mostly a framework's, for one row.
     let raced = history.race().map(|race| &race.read.access.place);
     copies.sort_by_key(|(read, _)| Some(&read.access.place) != raced);
-    for (read, copy) in copies.into_iter().take(ROWS_MAX) {
+    for (read, mut copy) in copies.into_iter().take(ROWS_MAX) {
         if let Err(refusal) = testbed.change_prepared_data(&copy.add) {
+            let refusal = refusal.to_string();
             // The query finds one row at most if the server names its column as the one that must be unique.
-            let refusal = refusal.to_string().to_lowercase();
-            let is_unique = |term: &Term| matches!(term, Term::Equal(column, _) if refusal.contains(&column.replace(['"', '`'], "").to_lowercase()));
-            if !read.access.terms.iter().any(is_unique)
-                && (Some(&read.access.place) == raced
-                    || read.access.terms.iter().all(|term| !matches!(term, Term::Equal(..))))
-            {
-                outcome = SecondItem::Impossible(copy.table);
+            if searched_columns(read).any(|column| names(&refusal, column)) {
+                continue;
             }
-            continue;
+            match copy_for(read, testbed, &refusal)
+                .filter(|other| testbed.change_prepared_data(&other.add).is_ok())
+            {
+                Some(other) => copy = other,
+                None => {
+                    if Some(&read.access.place) == raced || searched_columns(read).next().is_none() {
+                        outcome = SecondItem::Impossible(copy.table);
+                    }
+                    continue;
+                }
+            }
         }
         let runs = testbed.serial(&order, Purpose::Compare);
         testbed.change_prepared_data(&copy.remove)?;
@@ -81,17 +88,34 @@ pub(super) fn find_second_item(
     Ok(outcome)
 }
 
-/// Returns the copy of the one row that a read has returned, unless the read asks for it by its key.
-fn copy_for(read: &Operation<'_>, testbed: &mut Testbed<'_>) -> Option<RowCopy> {
+/// Returns the columns for which a read gives a value.
+fn searched_columns<'r>(read: &'r Operation<'_>) -> impl Iterator<Item = &'r str> {
+    read.access.terms.iter().filter_map(|term| match term {
+        Term::Equal(column, _) => Some(column.trim_matches(['"', '`'])),
+        _ => None,
+    })
+}
+
+/// Returns `true` if a server's error names a column, as it does within the default name of a unique index.
+fn names(error: &str, column: &str) -> bool {
+    let padded = |text: &str| format!("_{}_", Vec::from_iter(words_of(&text.to_lowercase())).join("_"));
+    padded(error).contains(&padded(column))
+}
+
+/// Returns the copy of the one row that a read has returned, unless the read asks for it by its key. `refusal` is
+/// the server's error for an earlier copy, whose columns get new values.
+fn copy_for(read: &Operation<'_>, testbed: &mut Testbed<'_>, refusal: &str) -> Option<RowCopy> {
     let returned = read.sent.returned.as_ref().filter(|returned| returned.count == 1)?;
     if !read.access.aggregates.is_empty() || read.committed.is_some() {
         return None;
     }
     let cells: Vec<_> =
         returned.columns.iter().zip(&returned.rows[0]).map(|(name, value)| Cell::new(name, value)).collect();
-    let is_given = |column: &str| {
-        let is_on_column = |term: &Term| matches!(term, Term::Equal(name, _) if name.trim_matches(['"', '`']).eq_ignore_ascii_case(column));
-        read.access.terms.iter().any(is_on_column)
-    };
-    testbed.servers.tables.as_mut()?.copy_of_row(&read.access.place, &cells, is_given)
+    let is_given =
+        |column: &str| searched_columns(read).any(|searched| searched.eq_ignore_ascii_case(column));
+    testbed
+        .servers
+        .tables
+        .as_mut()?
+        .copy_of_row(&read.access.place, &cells, is_given, |column| names(refusal, column))
 }

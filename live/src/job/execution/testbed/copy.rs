@@ -29,6 +29,7 @@ pub(crate) struct Blueprint<'a> {
     is_equal: bool,
     refuses_tls_in_url: bool,
     patch: Option<Patch>,
+    derives_keys: bool,
 }
 
 impl<'a> Testbed<'a> {
@@ -46,6 +47,7 @@ impl<'a> Testbed<'a> {
             refuses_tls_in_url: self.refuses_tls_in_url,
             // A constraint is part of the data.
             patch: self.patch.clone().filter(|patch| !matches!(patch, Patch::Constraint { .. })),
+            derives_keys: self.servers.derives_keys(),
         })
     }
 
@@ -55,8 +57,18 @@ impl<'a> Testbed<'a> {
         operator: &'a Operator<'a>,
         secrets: &'a mut Secrets,
     ) -> Result<Testbed<'a>, Error> {
-        let Blueprint { job, guard, data, mask, pace, identities, is_equal, refuses_tls_in_url, patch } =
-            blueprint;
+        let Blueprint {
+            job,
+            guard,
+            data,
+            mask,
+            pace,
+            identities,
+            is_equal,
+            refuses_tls_in_url,
+            patch,
+            derives_keys,
+        } = blueprint;
         let mut testbed = Testbed {
             mask: *mask,
             pace: *pace,
@@ -75,7 +87,7 @@ impl<'a> Testbed<'a> {
         testbed.serial(&Order::of(&programs), Purpose::Compare).map_err(Abort::into_error)?;
 
         if let Some(patch) = patch {
-            testbed.apply(patch)?;
+            testbed.apply(patch, *derives_keys)?;
         }
         Ok(testbed)
     }

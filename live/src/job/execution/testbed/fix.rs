@@ -11,8 +11,9 @@ use crate::job::servers::tables::{QueryError, Tables};
 use crate::process::Context;
 
 impl Testbed<'_> {
-    /// Replaces the current patch.
-    pub(crate) fn apply(&mut self, patch: &Patch) -> Result<(), Error> {
+    /// Replaces the current patch. With `has_key`, the endpoints also treat each call as if it had an
+    /// idempotency key.
+    pub(crate) fn apply(&mut self, patch: &Patch, has_key: bool) -> Result<(), Error> {
         let relays = Relays::start(patch, &self.servers).context("start a relay")?;
         for port in relays.iter().flat_map(|relays| relays.ports.concat()) {
             self.guard.admit_port(port);
@@ -22,7 +23,7 @@ impl Testbed<'_> {
             self.services = Default::default();
         }
         self.relays = relays;
-        self.servers.derive_keys(matches!(patch, Patch::IdempotencyKey));
+        self.servers.derive_keys(has_key);
         self.reset(false)?;
         if let Some(Patch::Constraint { remove, .. }) = self.patch.take() {
             self.alter(&remove)?;

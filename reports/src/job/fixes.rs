@@ -23,7 +23,10 @@ fn failure(audit: &JobAudit) -> Option<&Finding> {
 /// Returns the fixes from the best. Advice is added if none works, if the job's own locking has a mistake, or after an error.
 pub(super) fn listed(audit: &JobAudit) -> Vec<Fix> {
     let mut fixes = audit.fixes.clone();
-    let is_solved = fixes.iter().any(|fix| fix.status == FixStatus::Works);
+    // A fix without SQL that is conditional rests on the user's API, and is no substitute for advice.
+    let is_solved = fixes.iter().any(|fix| {
+        fix.status == FixStatus::Works || fix.status == FixStatus::Conditional && !fix.sql.is_empty()
+    });
     let needs_advice = |finding: &&Finding| match finding.mistake {
         None | Some(Mistake::NoLock | Mistake::NoFence(_)) => !is_solved || finding.harm == Harm::Error,
         // The search tries this very advice.

@@ -2,7 +2,7 @@
 //!
 //! A job that commits after each invoice releases its row locks after the first. With one invoice, `FOR UPDATE`
 //! therefore seems to fix it. If a query that could return several rows has returned one, that row is copied
-//! under a new key. The copy counts as a work item if two serial runs then change more data.
+//! under a new key. The copy counts as a work item if one run then changes more data.
 
 use fencepost_scenarios::internal::job::Difference;
 
@@ -18,7 +18,7 @@ use crate::job::runner::{Abort, Purpose, Runner};
 use crate::job::search::SearchResult;
 use crate::job::servers::tables::RowCopy;
 
-/// The most rows whose copies are tried. Each takes two runs of the job.
+/// The most rows whose copies are tried. Each takes a run of the job.
 const ROWS_MAX: usize = 3;
 
 /// The outcome of the search for a list.
@@ -38,7 +38,7 @@ pub(super) fn find_second_item(
     selected: &SearchResult,
     differences: &[Difference],
 ) -> Result<SecondItem, Error> {
-    let order = Order::of(&[JOB, testbed.rival()]);
+    let order = Order::of(&[JOB]);
     let (Some(run), Some(serial)) = (&failed.failed, selected.serial_runs.get(&order)) else {
         return Ok(SecondItem::Needless);
     };

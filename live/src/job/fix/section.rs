@@ -5,10 +5,10 @@
 //!
 //! ```text
 //! BEGIN;
-//! SELECT pg_advisory_xact_lock(hashtext('teams:' || 'sales'));      opening
-//! SELECT 1 FROM teams WHERE slug = 'sales';                         the job's own query
+//! SELECT pg_advisory_xact_lock(hashtext('seats:' || 7));      opening
+//! SELECT count(*) FROM seats WHERE team_id = 7;               the job's own query
 //! -- the rest of the work
-//! COMMIT;                                                           closing
+//! COMMIT;                                                     closing
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -228,7 +228,11 @@ impl<'h> CriticalSection<'h> {
             begin.map(str::to_owned).chain(statements).chain(end.map(str::to_owned)).collect()
         };
         let lacks_transaction = anchors.iter().any(|anchor| !anchor.sent.summary.is_in_transaction);
-        let ending = if lacks_transaction { ", in one transaction with the rest of the work." } else { "." };
+        let ending = if lacks_transaction {
+            ", in one transaction and on one connection with the rest of the work."
+        } else {
+            "."
+        };
         let starts = anchors.iter().map(|anchor| anchor.signature()).collect();
         let patch = Patch::Transaction { starts, opening: opening.to_vec(), suffixes: suffixes.clone() };
         self.fix(&format!("{change}{ending}"), anchors, around, consequence, patch)
@@ -318,19 +322,20 @@ impl<'h> CriticalSection<'h> {
             alike().all(|other| other.access.terms.contains(term))
                 && alike().any(|other| other.sent.instance != read.sent.instance)
         };
-        let mut terms: Vec<_> = read.access.terms.iter().filter(is_shared).collect();
-        // A word is more likely to be a status than a key.
-        terms.sort_by_key(|term| term.is_word());
-        let key = terms.into_iter().find_map(|term| match term {
-            Term::Equal(column, value)
-                if pattern!(r"^(\d+|'[^'…]*')$").is_match(value)
-                    && table.len() + value.len() <= KEY_MAX
-                    && !Secrets::is_secret_field(column) =>
-            {
-                Some((column, value))
-            }
-            _ => None,
-        });
+        // A word is more likely to be a status than a key, and a writer with another status would take another lock.
+        let key =
+            read.access.terms.iter().filter(is_shared).filter(|term| !term.is_word()).find_map(|term| {
+                match term {
+                    Term::Equal(column, value)
+                        if pattern!(r"^(\d+|'[^'…]*')$").is_match(value)
+                            && table.len() + value.len() <= KEY_MAX
+                            && !Secrets::is_secret_field(column) =>
+                    {
+                        Some((column, value))
+                    }
+                    _ => None,
+                }
+            });
         let everyone = "Every writer of this data must take the lock";
         match key.filter(|_| self.spans.len() == 1 && self.race.anomaly != Anomaly::Deadlock) {
             Some((column, value)) => {
@@ -404,7 +409,7 @@ impl<'h> CriticalSection<'h> {
             ]
             .concat()
         };
-        self.fix(change, &anchors, around, &format!("{remark}{result} Release it after an error too."), patch)
+        self.fix(change, &anchors, around, &format!("{remark}{result} Release it after an error too. With a pool, keep one connection for all of this."), patch)
     }
 
     /// Returns the fix that raises the isolation level as far as the anomaly requires.

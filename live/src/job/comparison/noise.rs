@@ -196,8 +196,9 @@ impl Noise {
             }
         }
         // Binary data gives the length of a time before its digits, and that length varies.
+        let is_binary = |letter: char| letter == '\\' || letter.is_control() && !letter.is_ascii_whitespace();
         let has_binary_time =
-            |text: &str| !is_readable(text) && text.contains('\\') && text.contains("<time");
+            |text: &str| !is_readable(text) && text.contains(is_binary) && text.contains("<time");
         let varies = |texts: &Surpluses| {
             texts.iter().any(|(occurrence, surplus)| *surplus != 0 || has_binary_time(&occurrence.text))
         };
@@ -271,6 +272,7 @@ mod tests {
             (["a xk", "a qz"], "a NULL", "a NULL"),
             (["a paid 10, ref xk", "a paid 10, ref qz"], "a paid 10, ref mm", "a paid 10, ref <varies>"),
             ([r#"a s:2:"xk";"#, r#"a s:2:"qz";"#], r#"a s:3:"mmm";"#, "a <varies>"),
+            (["a \"at\u{16}<time>"; 2], "a \"at\u{17}<time>", "a <varies>"),
             ([r"a at\u0016<time>"; 2], r"a at\u0017<time>", "a <varies>"),
         ] {
             let mut noise = Noise::default();

@@ -295,6 +295,10 @@ impl Normaliser {
                 break;
             }
         }
+        // A record that is rewritten with only a new time cancels out above, so its encoding has not been seen.
+        let records = self.pairs(runs, Self::records).into_iter().flatten().flatten();
+        let written = Rows::from(Vec::from_iter(records.map(|record| (record.masked, 1))));
+        self.noise.learn(&[[written.clone(), written]]);
         // 5. Leave out the links that differ.
         self.forget_unstable_links(runs);
         self.disagreement(runs)

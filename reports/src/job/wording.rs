@@ -240,6 +240,12 @@ pub(super) fn headline(finding: &Finding) -> String {
     let anomaly = finding.cycle.as_ref().map(|cycle| cycle.anomaly);
     let stale_read =
         finding.cycle.as_ref().map(|cycle| format!("acts on a stale read of {}", value(&cycle.data)));
+    // The server may have refused the second row, and the damage is then elsewhere.
+    let is_in_raced_data = finding
+        .cycle
+        .as_ref()
+        .zip(finding.differences.first())
+        .is_some_and(|(cycle, first)| cycle.data.contains(&first.place));
     let has_fault = !matches!(finding.schedule.condition, Condition::Order | Condition::Wait);
     let damage = match finding.harm {
         Harm::Doubled if is_message => "repeats a message",
@@ -249,7 +255,7 @@ pub(super) fn headline(finding: &Finding) -> String {
         // The direction in which a value is wrong does not show why. Only the cycle does, or a fault that cuts a run short.
         Harm::Doubled | Harm::Lost | Harm::Different => match (anomaly, &stale_read, finding.harm) {
             (Some(Anomaly::LostUpdate), ..) => "loses an update",
-            (Some(Anomaly::DuplicateInsert), ..) => "inserts a duplicate",
+            (Some(Anomaly::DuplicateInsert), ..) if is_in_raced_data => "inserts a duplicate",
             (_, Some(stale_read), _) => stale_read,
             (.., Harm::Doubled) if has_fault => "does its work twice",
             (.., Harm::Lost) if has_fault => "loses an update",

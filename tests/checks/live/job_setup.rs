@@ -91,8 +91,10 @@ fn real_jobs_behind_a_login_are_driven_as_a_client_would() {
         ("POST /login", "POST /logon", 2, &["step 1 of --prepare", "log in first"]),
     ] {
         fs::write(sandbox.path("job.toml"), file.replace(from, to)).unwrap();
-        let ran = sandbox
-            .run(audit(&sandbox, &format!("python3 '{ROOT}/examples/service/wallet.py'"), "job.toml"), code);
+        let ran = sandbox.run(
+            audit(&sandbox, &format!("python3 '{ROOT}/examples/service/wallet.py'"), "job.toml --verbose"),
+            code,
+        );
         assert_says(&(ran.stdout + &ran.stderr), expected);
     }
     let ran = sandbox

@@ -32,7 +32,7 @@ fn leaky(sandbox: &Sandbox, arguments: &str) -> Command {
     fs::write(sandbox.path(".env"), "SIGNING_SECRET=planted-File7Mr\n").unwrap();
     let job = format!("PAY_API_KEY='planted-Cmd9 Xs' python3 leaky.py --token planted-Flag1Jy {arguments}");
     let mut command =
-        audit(sandbox, &job, &format!("--schema schema.sql --http PAY_URL --isolate {FORMATS}"));
+        audit(sandbox, &job, &format!("--schema schema.sql --http PAY_URL --isolate --verbose {FORMATS}"));
     command.env("MAIL_PASSWORD", "planted-Env/0+Gf");
     command
 }
@@ -50,7 +50,8 @@ fn real_job_does_no_harm_to_secrets_in_any_format_and_its_command_still_runs() {
     let card: Value = serde_json::from_str(&sandbox.read("a.json")).unwrap();
     assert_eq!(card["job"], "PAY_API_KEY='***' python3 leaky.py --token *** ");
     let mut rerun = Command::new("sh");
-    rerun.args(["-c", card["checks"][0]["finding"]["rerun"].as_str().unwrap()]).current_dir(&sandbox.0);
+    let line = format!("{} --verbose", card["checks"][0]["finding"]["rerun"].as_str().unwrap());
+    rerun.args(["-c", &line]).current_dir(&sandbox.0);
     rerun.envs([
         ("PAY_API_KEY", "planted-Cmd9 Xs"),
         ("TOKEN", "planted-Flag1Jy"),

@@ -137,7 +137,7 @@ pub(super) fn constraint_for(
         (!filters.is_empty()).then_some(" If a value in its WHERE clause differs between callers, index that column instead."),
     ];
     let consequence = format!(
-        "Catch that error ({error}), and run the check again.{}",
+        "Catch the error of a second insert ({error}), and run the check again.{}",
         String::from_iter(provisos.into_iter().flatten())
     );
     Some(Candidate {

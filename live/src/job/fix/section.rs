@@ -229,7 +229,7 @@ impl<'h> CriticalSection<'h> {
         };
         let lacks_transaction = anchors.iter().any(|anchor| !anchor.sent.summary.is_in_transaction);
         let ending = if lacks_transaction {
-            ", in one transaction and on one connection with the rest of the work."
+            ", on the connection and in the transaction that do the rest of the work."
         } else {
             "."
         };
@@ -241,7 +241,7 @@ impl<'h> CriticalSection<'h> {
     /// Returns the fix for a lock that the job takes outside a transaction.
     pub(super) fn transaction_around(&self, lock: usize) -> Candidate {
         let anchor = Anchor::first_in(&self.history.record.exchanges[lock]);
-        self.in_transaction("Run {}", &[anchor], &[], BTreeMap::new(), "")
+        self.in_transaction("Take the lock with {}", &[anchor], &[], BTreeMap::new(), "")
     }
 
     /// Returns up to two fixes with `FOR UPDATE`. The narrower one locks the read of each program. The broader one,

@@ -258,7 +258,7 @@ pub(super) fn headline(finding: &Finding) -> String {
             (Some(Anomaly::DuplicateInsert), ..) if is_in_raced_data => "inserts a duplicate",
             (_, Some(stale_read), _) => stale_read,
             (.., Harm::Doubled) if has_fault => "does its work twice",
-            (.., Harm::Lost) if has_fault => "loses an update",
+            (.., Harm::Lost) if has_fault => "loses part of its work",
             _ => "leaves wrong data",
         },
         Harm::Unrefused => "succeeds where it should be refused",

@@ -94,6 +94,7 @@ fn real_jobs_get_only_fixes_that_hold_when_they_are_pasted() {
             "invoices",
             &[("works", r#"(hashtext('charges'))","COMMIT""#)],
         ),
+        ("python3 reports/jobs.py bill_by_number", "invoices", &[("works", "(hashtext('charges'))")]),
         (
             "python3 reports/jobs.py bill_in_autocommit",
             "invoices",

@@ -22,6 +22,15 @@ def bill_in_snapshot() -> None:
             connection.execute("INSERT INTO charges (invoice_id, amount) VALUES (1, 30)")
 
 
+def bill_by_number() -> None:
+    """Under a snapshot, a lock must precede the query that finds the ID by which it could be named."""
+    with psycopg.connect() as connection:
+        connection.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
+        (invoice,) = connection.execute("SELECT id FROM invoices WHERE number = 'A-1'").fetchall()[0]
+        if connection.execute("SELECT count(*) FROM charges WHERE invoice_id = %s", [invoice]).fetchone() == (0,):
+            connection.execute("INSERT INTO charges (invoice_id, amount) VALUES (%s, 30)", [invoice])
+
+
 def bill_in_autocommit() -> None:
     """Locks its rows without a transaction."""
     with psycopg.connect(autocommit=True) as connection:

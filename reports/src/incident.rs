@@ -55,20 +55,23 @@ pub struct Prompt {
 impl IncidentReport<'_> {
     /// Renders the report for a terminal: the next question, or else the first causes. `is_verbose` describes all that fit.
     pub fn text(&self, width: usize, colour: bool, is_verbose: bool) -> String {
+        let observation = Observation::of(self);
         let mut blocks = vec![Block::Title(self.title())];
         blocks.extend(is_verbose.then(|| Block::Note(self.description())));
-        let (lead, text) = self.conclusion();
-        blocks.extend([Block::Gap, Block::led(lead, text)].into_iter().chain(self.body(is_verbose)));
+        let (lead, text) = self.conclusion(&observation);
+        blocks.extend(
+            [Block::Gap, Block::led(lead, text)].into_iter().chain(self.body(&observation, is_verbose)),
+        );
         render::terminal::render(&blocks, width, colour)
     }
 
     /// Renders the next question for a user who types the answer, or returns `None` if there is none.
     pub fn prompt(&self, width: usize, colour: bool) -> Option<Prompt> {
         let observation = Observation::of(self);
-        let question = observation.shortlist().next_question()?;
+        let question = observation.question?;
         let recovery = observation.recovery().filter(|_| !self.has_shown_recovery);
         let shows_recovery = recovery.is_some();
-        let asked = self.ask(question, |number, _| number.to_string());
+        let asked = self.ask(&observation, question, |number, _| number.to_string());
         let text =
             render::terminal::render(&Vec::from_iter(recovery.into_iter().chain(asked)), width, colour);
         let answers = observation.choices(question).into_iter().map(|(answer, _)| answer).collect();
@@ -77,14 +80,16 @@ impl IncidentReport<'_> {
 
     /// Renders the report as GitHub-flavoured Markdown.
     pub fn markdown(&self) -> String {
-        let (lead, text) = self.conclusion();
+        let observation = Observation::of(self);
+        let (lead, text) = self.conclusion(&observation);
         let head = [Block::Title(self.title()), Block::led(lead, text), Block::text(self.description())];
-        render::markdown::render(&[&head[..], &self.body(true)].concat(), 2)
+        render::markdown::render(&[&head[..], &self.body(&observation, true)].concat(), 2)
     }
 
     /// Renders the report as a self-contained page.
     pub fn page(&self) -> String {
-        let (lead, reason) = self.conclusion();
+        let observation = Observation::of(self);
+        let (lead, reason) = self.conclusion(&observation);
         let headline = Headline {
             kind: "Diagnosis".to_owned(),
             title: self.diagnosis.design.name().to_owned(),
@@ -94,7 +99,7 @@ impl IncidentReport<'_> {
             reason,
             notes: vec![self.description()],
         };
-        document(self.title(), headline, &self.body(true)).replace('\u{a0}', " ")
+        document(self.title(), headline, &self.body(&observation, true)).replace('\u{a0}', " ")
     }
 
     /// Returns the name and the text of a scenario file for each cause that fits, with the seed to replay.
@@ -113,8 +118,7 @@ impl IncidentReport<'_> {
         table::describe(&self.diagnosis.design, self.diagnosis.lease_ns as i64)
     }
 
-    fn conclusion(&self) -> (Label, String) {
-        let observation = Observation::of(self);
+    fn conclusion(&self, observation: &Observation<'_>) -> (Label, String) {
         let causes = observation.shortlist().causes();
         let count = counted(causes.len() as u64, "known cause");
         let verb = if causes.len() == 1 { "fits" } else { "fit" };
@@ -129,17 +133,16 @@ impl IncidentReport<'_> {
             }
             Some(refusal) => refusal,
             None if causes.is_empty() => "Check the settings and the answers that you gave.".to_owned(),
-            None if observation.shortlist().next_question().is_some() => String::new(),
+            None if observation.question.is_some() => String::new(),
             None => "Confirm one before you change anything.".to_owned(),
         };
         let is_reproduced = causes.iter().any(|suspect| suspect.run().is_some());
         (Label::new(lead, if is_reproduced { Signal::Fail } else { Signal::Unknown }), text)
     }
 
-    fn body(&self, is_verbose: bool) -> Vec<Block> {
-        let (diagnosis, observation) = (self.diagnosis, Observation::of(self));
-        let shortlist = observation.shortlist();
-        let (causes, question) = (shortlist.causes(), shortlist.next_question());
+    fn body(&self, observation: &Observation<'_>, is_verbose: bool) -> Vec<Block> {
+        let (diagnosis, shortlist) = (self.diagnosis, observation.shortlist());
+        let (causes, question) = (shortlist.causes(), observation.question);
         let described_count = match question {
             _ if is_verbose => causes.len(),
             // A flaw that the team's own settings have is worth knowing before any answer.
@@ -150,14 +153,19 @@ impl IncidentReport<'_> {
         };
         let (described, others) = causes.split_at(described_count);
         let section = |(suspect, number): (&Suspect, usize)| {
-            CauseText { suspect, diagnosis }.section(number, is_verbose.then(|| shortlist.support(suspect)))
+            let cause = CauseText { suspect, diagnosis };
+            if is_verbose {
+                cause.in_detail(number, &shortlist.support(suspect))
+            } else {
+                cause.in_brief(number)
+            }
         };
         let sections = described.iter().zip(1..).map(section);
         let flag = |_, answer: Option<Answer>| match answer {
             Some(answer) => format!("--seen {}", answer.name()),
             None => format!("--unknown {}", question.map_or("", Question::name)),
         };
-        let asked = question.map(|question| self.ask(question, flag)).unwrap_or_default();
+        let asked = question.map(|question| self.ask(observation, question, flag)).unwrap_or_default();
 
         let mut blocks = Vec::from_iter(observation.recovery().filter(|_| !self.has_shown_recovery));
         if is_verbose {
@@ -183,8 +191,12 @@ impl IncidentReport<'_> {
     }
 
     /// Asks a question. `label` names each answer from its number, and gets `None` for the user who does not know.
-    fn ask(&self, question: Question, label: impl Fn(usize, Option<Answer>) -> String) -> Vec<Block> {
-        let observation = Observation::of(self);
+    fn ask(
+        &self,
+        observation: &Observation<'_>,
+        question: Question,
+        label: impl Fn(usize, Option<Answer>) -> String,
+    ) -> Vec<Block> {
         let known =
             observation.choices(question).into_iter().map(|(answer, meaning)| (Some(answer), meaning));
         let entry = |((answer, meaning), number): ((Option<Answer>, &str), usize)| CatalogueEntry {

@@ -29,28 +29,35 @@ pub(super) struct CauseText<'a> {
 }
 
 impl CauseText<'_> {
-    /// Describes the cause. A verbose report passes the answers that `support` it, and also gets its runs.
-    pub fn section(&self, number: usize, support: Option<Vec<Answer>>) -> Block {
-        let Diagnosis { design, incident, .. } = self.diagnosis;
-        let failure = self.suspect.failure;
-        let bugs = failure.known_bugs(design.row().lock).into_iter().take(if support.is_some() {
-            usize::MAX
-        } else {
-            1
-        });
-        let mut terms: Vec<Term> = vec![
+    /// Describes the cause, how to confirm it and its fix.
+    pub fn in_brief(&self, number: usize) -> Block {
+        self.section(number, self.advice(1))
+    }
+
+    /// Also states its runs, and the reason for its position: the answers that `support` it, and its public reports.
+    pub fn in_detail(&self, number: usize, support: &[Answer]) -> Block {
+        let names: Vec<&str> = support.iter().map(|answer| answer.name()).collect();
+        let answers =
+            if names.is_empty() { String::new() } else { format!("Typical of {}. ", names.join(", ")) };
+        let report_count = self.suspect.failure.report_count(self.diagnosis.incident.symptom);
+        let reports = counted(report_count as u64, "public report");
+        let order = (!self.suspect.is_design()).then(|| format!("{answers}The cause in {reports}."));
+        let mut terms = self.advice(usize::MAX);
+        terms.extend([("Order", Vec::from_iter(order)), ("Runs", vec![self.runs()])]);
+        self.section(number, terms)
+    }
+
+    fn advice(&self, bugs_max: usize) -> Vec<Term> {
+        let lock = self.diagnosis.design.row().lock;
+        let bugs = self.suspect.failure.known_bugs(lock).into_iter().take(bugs_max);
+        vec![
             ("Confirm", vec![self.confirmation()]),
             ("Fix", vec![self.fix()]),
-            ("See", bugs.map(|url| format!("A bug of {}: {url}", design.row().lock.client_name())).collect()),
-        ];
-        if let Some(support) = support {
-            let names: Vec<&str> = support.iter().map(|answer| answer.name()).collect();
-            let answers =
-                if names.is_empty() { String::new() } else { format!("Typical of {}. ", names.join(", ")) };
-            let reports = counted(failure.report_count(incident.symptom) as u64, "public report");
-            let rank = (!self.suspect.is_design()).then(|| format!("{answers}The cause in {reports}."));
-            terms.extend([("Order", Vec::from_iter(rank)), ("Runs", vec![self.runs()])]);
-        }
+            ("See", bugs.map(|url| format!("A bug of {}: {url}", lock.client_name())).collect()),
+        ]
+    }
+
+    fn section(&self, number: usize, terms: Vec<Term>) -> Block {
         let blocks = vec![Block::text(self.explanation()), Block::Terms(terms)];
         let standing = match self.suspect.status {
             Status::Reproduced(_) => " (reproduced)",

@@ -1,8 +1,8 @@
 //! Commands that show the state of a lock on the user's own servers, and that free it. Fencepost never runs one.
 //!
 //! The first kind only reads. Each prints the state at one moment, so the user runs it twice, more than one renewal interval
-//! apart. The second kind names the holder, so that it does nothing once the lock has passed to another. None has connection
-//! options, which only the user knows.
+//! apart. The second kind names the holder, so that it does nothing once the lock has passed to another. MySQL's `KILL` takes
+//! no condition, so its legend says to look again just before. None has connection options, which only the user knows.
 
 mod sql;
 

@@ -40,7 +40,7 @@ impl IncidentReport<'_> {
             "recovered": incident.has_recovered,
             "after_deployment": incident.follows_deployment,
             "observation": self.observation(&observation),
-            "next_question": shortlist.next_question().map(|question| self.question(question, &observation)),
+            "next_question": observation.question.map(|question| self.question(question, &observation)),
             "shortlist": fitting,
             "causes": diagnosis.reproduced().map(|(suspect, run)| self.reproduced(suspect, run)).collect::<Value>(),
             "other_causes": unreproduced.map(|suspect| self.cause(suspect)).collect::<Value>(),

@@ -23,6 +23,8 @@ pub(super) struct Observation<'a> {
     replies: &'a Replies,
     /// The commands for the lock's store, if it is a known one.
     pub inspection: Option<Inspection>,
+    /// The question that the team is asked next, or `None` if it is time to show the causes.
+    pub question: Option<Question>,
     /// The groups of states that those commands do not distinguish.
     alike: Vec<&'static [LockState]>,
 }
@@ -30,12 +32,13 @@ pub(super) struct Observation<'a> {
 impl<'a> Observation<'a> {
     pub fn of(IncidentReport { diagnosis, replies, .. }: &IncidentReport<'a>) -> Observation<'a> {
         let inspection = Inspection::of(diagnosis.design.row().lock);
-        let alike = inspection
+        let alike: Vec<_> = inspection
             .iter()
             .flat_map(|inspection| &inspection.readings)
             .map(|(states, _)| *states)
             .collect();
-        Observation { diagnosis, replies, inspection, alike }
+        let question = Shortlist { diagnosis, replies, alike: &alike }.next_question();
+        Observation { diagnosis, replies, inspection, question, alike }
     }
 
     pub fn shortlist(&self) -> Shortlist<'_> {
@@ -95,11 +98,7 @@ impl<'a> Observation<'a> {
             Some(Answer::Lock(state)) => Some(state),
             // A stuck lock is probably held, but a user who has still to look needs the question first.
             _ if self.replies.to(Question::Owner).is_some() => None,
-            _ if self.diagnosis.incident.symptom == Symptom::Stuck
-                && self.shortlist().next_question().is_none() =>
-            {
-                None
-            }
+            _ if self.diagnosis.incident.symptom == Symptom::Stuck && self.question.is_none() => None,
             _ => return None,
         };
         if self.replies.to(Question::Owner) == Some(Answer::OwnerBusy) {

@@ -36,6 +36,13 @@ pub enum SymptomKind {
     Loss,
 }
 
+/// Returns the time after a grant before which its lease cannot have expired.
+///
+/// A session's lease runs from its last renewal, so a third of it, and a little for the delay, can have passed at the grant.
+pub(crate) fn earliest_expiry_ns(lease_ns: u64) -> u64 {
+    lease_ns / 10 * 6
+}
+
 impl Symptom {
     const ALL: [Symptom; 6] = [
         Symptom::RanTwice,

@@ -6,7 +6,7 @@ use fencepost_models::workload::Pace;
 use super::Failure;
 use crate::advice::incident::Reproduction;
 use crate::definition::design::Design;
-use crate::definition::incident::{Incident, Symptom};
+use crate::definition::incident::{Incident, Symptom, earliest_expiry_ns};
 
 /// The words in which a diagnosis presents a cause. `{lease}` stands for the lease or the server's idle timeout, and `{timer}`
 /// for the part of it after which a silent holder loses the lock.
@@ -38,8 +38,8 @@ pub struct Context<'a> {
 impl Context<'_> {
     /// Returns `true` if the second client came well before the first one's lease could have ended.
     pub fn is_within_lease(&self) -> bool {
-        // A session's lease runs from its last renewal, so a third of it can have passed at the grant.
-        !self.is_outage() && self.run.is_some_and(|run| run.sighting.from_ns < self.lease_ns / 10 * 6)
+        !self.is_outage()
+            && self.run.is_some_and(|run| run.sighting.from_ns < earliest_expiry_ns(self.lease_ns))
     }
 
     pub(super) fn is_outage(&self) -> bool {

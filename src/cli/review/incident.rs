@@ -173,16 +173,16 @@ pub(super) fn run(
     let outputs = Outputs::open(&flags, files.iter().map(PathBuf::from))?;
     // A script that has a terminal, as in CI or with an output file, must not wait for an answer.
     let is_attended = stdin().is_terminal() && stdout().is_terminal() && std::env::var_os("CI").is_none();
-    let asks = is_attended && outputs.is_empty() && !arguments.verbose && !screen.is_quiet();
+    let mut is_asking = is_attended && outputs.is_empty() && !arguments.verbose && !screen.is_quiet();
     // While it waits for an answer, Ctrl-C must end the program at once.
-    if !asks {
+    if !is_asking {
         interrupt::listen()?;
     }
     let (program, library) = (screen.program.clone(), design.row().lock.client_name());
     let adapter = fencepost_live::internal::adapter_for(library);
     let mut diagnosis = simulate(design, with_replies(incident, &replies), threads, screen)?;
     let mut has_shown_recovery = false;
-    loop {
+    let report = loop {
         let report = IncidentReport {
             diagnosis: &diagnosis,
             program: &program,
@@ -190,25 +190,16 @@ pub(super) fn run(
             replies: &replies,
             has_shown_recovery,
         };
-        let prompt = asks.then(|| report.prompt(screen.width, screen.colour));
-        let Some(prompt) = prompt.flatten() else { break };
+        let prompt = is_asking.then(|| report.prompt(screen.width, screen.colour));
+        let Some(prompt) = prompt.flatten() else { break report };
         has_shown_recovery |= prompt.shows_recovery;
         screen.print(prompt.text.trim_start_matches('\n'))?;
-        if !read_reply(&prompt, &mut replies, screen)? {
-            break;
-        }
+        is_asking = read_reply(&prompt, &mut replies, screen)?;
         if with_replies(incident, &replies) != diagnosis.incident {
             diagnosis = simulate(design, with_replies(incident, &replies), threads, screen)?;
         }
-    }
-
-    let report = IncidentReport {
-        diagnosis: &diagnosis,
-        program: &program,
-        adapter,
-        replies: &replies,
-        has_shown_recovery,
     };
+
     let shared = IncidentReport { program: &program::shared(), ..report };
     outputs.write(Flag::Markdown, screen, || shared.markdown());
     outputs.write(Flag::Json, screen, || report.json());

@@ -10,6 +10,7 @@ use std::cmp::Reverse;
 use fencepost_models::catalogue::Library;
 
 use super::{Diagnosis, Status, Suspect};
+use crate::definition::incident::earliest_expiry_ns;
 use crate::failure::Failure;
 use crate::failure::question::{Answer, LockState, Question};
 use crate::syntax::quantity::SECOND;
@@ -146,8 +147,7 @@ impl<'a> Shortlist<'a> {
         let gap = incident.apart_ns.and_then(|apart_ns| match apart_ns {
             ..=SECOND => Some(Answer::AtOnce),
             _ if *lease_ns == 0 || !knows_lease => None,
-            // A session's lease runs from its last renewal, so a third of it can have passed at the grant.
-            _ if apart_ns.unsigned_abs() < lease_ns / 10 * 6 => Some(Answer::WithinLease),
+            _ if apart_ns.unsigned_abs() < earliest_expiry_ns(*lease_ns) => Some(Answer::WithinLease),
             _ => Some(Answer::AfterLease),
         });
         let author = Library::of(design.row().lock).map(|_| Answer::Library);

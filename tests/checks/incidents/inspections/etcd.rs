@@ -9,17 +9,22 @@ struct Etcd {
     client: String,
 }
 
+/// Starts a server on two free ports, and returns the URL for its clients.
+pub(super) fn serve(host: &mut Host, ports: [u16; 2]) -> String {
+    let [url, peer_url] = ports.map(|port| format!("http://127.0.0.1:{port}"));
+    let line = format!(
+        "exec etcd --listen-client-urls={url} --advertise-client-urls={url} --listen-peer-urls={peer_url} \
+         --initial-advertise-peer-urls={peer_url} --initial-cluster=default={peer_url}"
+    );
+    host.serve(&line, &format!("etcdctl --endpoints={url} get job"));
+    url
+}
+
 impl Etcd {
     fn start() -> Etcd {
         let mut host = Host::new("etcd");
-        let [url, peer_url] = free_ports().map(|port| format!("http://127.0.0.1:{port}"));
-        let client = format!("etcdctl --endpoints={url} --command-timeout=60s");
-        let line = format!(
-            "exec etcd --listen-client-urls={url} --advertise-client-urls={url} --listen-peer-urls={peer_url} \
-             --initial-advertise-peer-urls={peer_url} --initial-cluster=default={peer_url}"
-        );
-        host.serve(&line, &format!("{client} get job"));
-        Etcd { host, client }
+        let url = serve(&mut host, free_ports());
+        Etcd { host, client: format!("etcdctl --endpoints={url} --command-timeout=60s") }
     }
 
     fn run(&self, arguments: &str) -> String {

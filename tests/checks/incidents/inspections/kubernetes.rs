@@ -1,7 +1,7 @@
 //! A Kubernetes API server, with the objects that client-go and operator-sdk write.
 
 use super::host::free_ports;
-use super::{Checks, Host, Observation, Store, filled};
+use super::{Checks, Host, Observation, Store, etcd, filled};
 
 struct Kubernetes {
     host: Host,
@@ -12,12 +12,7 @@ struct Kubernetes {
 impl Kubernetes {
     fn start() -> Kubernetes {
         let (mut host, [etcd_port, peer_port, port]) = (Host::new("kubernetes"), free_ports());
-        let [url, peer_url] = [etcd_port, peer_port].map(|port| format!("http://127.0.0.1:{port}"));
-        let etcd = format!(
-            "exec etcd --listen-client-urls={url} --advertise-client-urls={url} --listen-peer-urls={peer_url} \
-             --initial-advertise-peer-urls={peer_url} --initial-cluster=default={peer_url}"
-        );
-        host.serve(&etcd, &format!("etcdctl --endpoints={url} get job"));
+        let url = etcd::serve(&mut host, [etcd_port, peer_port]);
         host.write("tokens.csv", "test,admin,1,system:masters");
         let server = format!(
             "openssl genrsa -out accounts.key 2048 && exec kube-apiserver --etcd-servers {url} --bind-address 127.0.0.1 \

@@ -78,6 +78,18 @@ fn a_lease_rules_nothing_out_for_a_team_that_has_seen_no_expiry() {
 }
 
 #[test]
+fn a_slow_job_is_reproduced_only_if_the_model_keeps_the_lock_for_the_whole_outage() {
+    for (lease, exit_code, list) in [("10s", 5, "not_simulated"), ("20min", 3, "causes")] {
+        let design = format!("--lock redis-naive --set lease={lease}");
+        let diagnosis = diagnosis(&format!("{design} --symptom stuck --stuck-for 10min --recovered"));
+        assert_eq!(diagnosis["exit_code"], exit_code, "{lease}");
+        assert!(names(&diagnosis, list).contains(&"long-job"), "{lease}");
+        // The team's own lock may be renewed.
+        assert!(names(&diagnosis, "shortlist").contains(&"long-job"), "{lease}");
+    }
+}
+
+#[test]
 fn removing_a_further_cause_is_no_cure_for_a_design_that_fails_as_it_is() {
     let flags = "--library shedlock-redis --set fixedDelay=10min --set lockAtMostFor=PT5M --set work=8min \
                  --symptom ran-twice --apart 6min --seen overlapped -v";

@@ -73,6 +73,8 @@ fn long_job(stage: &Stage) -> Vec<Option<Form>> {
     if stage.is_outage() {
         // A job that has not ended is simulated as a hang.
         let outage_ns = stage.incident.stuck_ns.filter(|_| stage.incident.has_recovered);
+        // If the model's lease expires first, no job starts only because every client is busy, while the lock is free.
+        let outage_ns = outage_ns.filter(|ns| stage.can_hold_for(*ns));
         return vec![outage_ns.and_then(|ns| stage.plain(stage.load(Span::exactly(ns.min(WAIT_MAX_NS)), 2)))];
     }
     let late = stage.load_after_expiry(Span::exactly(stage.beyond_lease_ns()));

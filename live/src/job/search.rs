@@ -323,10 +323,10 @@ impl Search<'_> {
         is_replay: bool,
         progress: &dyn Fn(u64, u64),
     ) -> Result<ConditionResult, Error> {
-        let mut tally = None::<Tally>;
+        let mut tally = Tally::default();
         let may_prune = self.scope != Scope::Exhaustive && !is_replay;
         let mut awaits_switches = condition == Condition::Order && !is_replay;
-        while !tally.as_ref().is_some_and(Tally::is_settled) {
+        while !tally.is_settled() {
             let Some(schedule) = self.pending.front().copied().filter(|next| next.condition == condition)
             else {
                 if !std::mem::take(&mut awaits_switches) {
@@ -348,19 +348,19 @@ impl Search<'_> {
             self.pending.pop_front();
             self.finished += 1;
         }
-        Ok(match tally {
-            Some(tally) => tally.result(condition),
+        Ok(match self.scope {
+            _ if !tally.is_moot() => tally.result(condition),
             // The first search has shown whether the condition can be tested. Here, no work may be left to
             // take over.
-            None if self.scope == Scope::Decisive => {
+            Scope::Decisive => {
                 ConditionResult::not_tested(condition, "It does not arise after earlier runs.")
             }
-            None => without_trials(condition, &self.profile, &self.server_info, self.time_skip),
+            _ => without_trials(condition, &self.profile, &self.server_info, self.time_skip),
         })
     }
 
     /// Runs a schedule, and adds its outcomes to the tally of its condition.
-    fn add_schedule(&mut self, schedule: Schedule, tally: &mut Option<Tally>) -> Result<(), Error> {
+    fn add_schedule(&mut self, schedule: Schedule, tally: &mut Tally) -> Result<(), Error> {
         let forecast = self.forecast();
         self.runner.expect(&self.profile, forecast);
         let mut outcomes = self.run_schedule(schedule)?;
@@ -386,11 +386,14 @@ impl Search<'_> {
         let is_essential = schedule
             .stop
             .is_none_or(|stop| self.profile.has_written(&self.profile.trace(schedule).exchanges[stop]));
+        if outcomes.is_empty() {
+            tally.add_moot_stop();
+        }
         for outcome in outcomes {
             if let (Outcome::Passed(trial, _), Condition::Order) = (&outcome, schedule.condition) {
                 self.learn_from(trial, schedule);
             }
-            tally.get_or_insert_default().add(outcome, is_essential);
+            tally.add(outcome, is_essential);
         }
         Ok(())
     }

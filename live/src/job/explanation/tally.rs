@@ -35,6 +35,8 @@ struct Undecided {
 pub(crate) struct Tally {
     passes: u64,
     unreached: u64,
+    /// Whether A has reached a stop at which the condition does not arise, such as one without a lease.
+    has_moot_stop: bool,
     /// The number of passes with each caveat.
     caveats: BTreeMap<Caveat, u64>,
     /// The number of passes in which B did not succeed.
@@ -55,6 +57,20 @@ impl Tally {
     /// Returns `true` if further schedules would not change the result.
     pub(crate) fn is_settled(&self) -> bool {
         self.failure.is_some() || self.inconclusive_count >= Tally::INCONCLUSIVE_MAX
+    }
+
+    /// Notes a stop that was reached, and at which the condition does not arise.
+    pub(crate) fn add_moot_stop(&mut self) {
+        self.has_moot_stop = true;
+    }
+
+    /// Returns `true` if the condition has not arisen at any stop.
+    ///
+    /// Unreached stops are tolerated beside one that was reached, as they are beside a pass. A service sends some
+    /// reads only once, to fill a cache, and they can be in the trace from which the stops were chosen.
+    pub(crate) fn is_moot(&self) -> bool {
+        let has_result = self.passes > 0 || self.failure.is_some() || self.first_inconclusive.is_some();
+        !has_result && (self.unreached == 0 || self.has_moot_stop)
     }
 
     /// Adds the outcome of one schedule.
@@ -132,4 +148,16 @@ fn remark(caveat: Caveat) -> &'static str {
         Caveat::Drained => "the data was right after one more run of the consumer",
         Caveat::Benign(rule) => symptom(rule),
     }
+}
+
+#[test]
+fn an_unreached_read_does_not_make_a_condition_arise() {
+    let is_moot_with = |has_moot_stop: bool, is_write: bool| {
+        let mut tally = Tally { has_moot_stop, ..Tally::default() };
+        tally.add(Outcome::Unreached, is_write);
+        tally.is_moot()
+    };
+    assert!(is_moot_with(true, false));
+    assert!(!is_moot_with(true, true));
+    assert!(!is_moot_with(false, false));
 }

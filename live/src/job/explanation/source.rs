@@ -3,7 +3,8 @@
 //! Both choices come from comparing the stacks of different requests, and neither names a framework:
 //!
 //! - The *sender* among the threads is the one whose stack is different at the requests before and after. A thread
-//!   that only waits, such as a server's main one, has the same stack each time.
+//!   that only waits, such as a server's main one, has the same stack each time. It can be caught as it wakes to
+//!   poll, so frames in the language's library do not count.
 //! - The *line* is the sender's innermost one in the job's own files, unless that is a helper: its caller has the
 //!   statement's text, or other callers send other statements through it.
 //!
@@ -55,6 +56,7 @@ pub(crate) fn neighbours(record: &Record, index: usize) -> [Option<&Exchange>; 2
 pub(crate) fn locations_of(record: &Record, samples: &Samples, directory: &Path) -> Locations {
     let mut origins = Origins::new(directory);
     let stacks_at = |sent: &Exchange| samples.get(&(sent.instance, sent.id.clone()));
+    let resting = resting_frames(samples, &mut origins);
     let mut calls = Vec::new();
     // A driver inspects the catalogue and commits from lines of its own, and would look like an application.
     let is_work = |sent: &Exchange| {
@@ -62,7 +64,7 @@ pub(crate) fn locations_of(record: &Record, samples: &Samples, directory: &Path)
     };
     for (index, sent) in record.exchanges.iter().enumerate().filter(|(_, sent)| is_work(sent)) {
         let others: Vec<_> = neighbours(record, index).into_iter().flatten().filter_map(stacks_at).collect();
-        let sender = stacks_at(sent).and_then(|stacks| sender(stacks, &others, &mut origins));
+        let sender = stacks_at(sent).and_then(|stacks| sender(stacks, &others, &resting, &mut origins));
         calls.extend(sender.map(|stack| Call::new(index, &sent.id.fingerprint, stack, &mut origins)));
     }
     let located = |call: &Call<'_>| {
@@ -72,20 +74,43 @@ pub(crate) fn locations_of(record: &Record, samples: &Samples, directory: &Path)
     calls.iter().filter_map(located).collect()
 }
 
+/// Returns the frames of a stack that are in the job's own files.
+fn own_frames<'s>(stack: &'s Stack, origins: &mut Origins) -> Vec<&'s Frame> {
+    stack.iter().filter(|frame| origins.of(&frame.file) == Origin::Own).collect()
+}
+
+/// Returns the own frames that some thread has at every request, such as the call that starts a server.
+fn resting_frames<'s>(samples: &'s Samples, origins: &mut Origins) -> BTreeSet<Vec<&'s Frame>> {
+    let of_threads =
+        |stacks: &'s Vec<Stack>| BTreeSet::from_iter(stacks.iter().map(|stack| own_frames(stack, origins)));
+    samples.values().map(of_threads).reduce(|common, frames| &common & &frames).unwrap_or_default()
+}
+
 /// Returns the stack that has sent a request. `others` are the stacks at its neighbours.
-fn sender<'s>(stacks: &'s [Stack], others: &[&Vec<Stack>], origins: &mut Origins) -> Option<&'s Stack> {
+fn sender<'s>(
+    stacks: &'s [Stack],
+    others: &[&Vec<Stack>],
+    resting: &BTreeSet<Vec<&Frame>>,
+    origins: &mut Origins,
+) -> Option<&'s Stack> {
     if let [only] = stacks {
         // An event loop whose tasks are unknown looks the same at every request.
         return Some(only).filter(|_| others.is_empty() || others.iter().any(|other| !other.contains(only)));
     }
-    let moved = |stack: &&Stack| !others.is_empty() && others.iter().all(|other| !other.contains(stack));
-    let mut movers: Vec<&Stack> = stacks.iter().filter(moved).collect();
-    // The threads of a pool or of the runtime move too, but have none of the job's code.
-    let mut own_line = |stack: &'s Stack| stack.iter().find(|frame| origins.of(&frame.file) == Origin::Own);
+    let mut position = |stack: &Stack| -> Stack {
+        stack.iter().filter(|frame| origins.of(&frame.file) != Origin::Runtime).cloned().collect()
+    };
+    let other_positions: Vec<_> = others.iter().copied().flatten().map(&mut position).collect();
+    let has_moved = |stack: &&Stack| !others.is_empty() && !other_positions.contains(&position(stack));
+    let mut movers: Vec<&Stack> = stacks.iter().filter(has_moved).collect();
+    // The threads of a pool or of a server move too, but not within the job's code.
     if movers.len() > 1 {
-        movers.retain(|stack| own_line(stack).is_some());
+        movers.retain(|stack| {
+            let own = own_frames(stack, origins);
+            !own.is_empty() && !resting.contains(&own)
+        });
     }
-    let lines: BTreeSet<_> = movers.iter().map(|stack| own_line(stack)).collect();
+    let lines: BTreeSet<_> = movers.iter().map(|stack| own_frames(stack, origins).first().copied()).collect();
     movers.first().copied().filter(|_| lines.len() == 1)
 }
 
@@ -191,12 +216,16 @@ mod tests {
     use super::*;
 
     /// Takes the stacks of each request of one instance, as in `orm:9 db:4 app:41 | app:2`. Only `app` and `db` are
-    /// own files. Returns the line of each request, or `-`.
+    /// own files, and `std` is the language's library. Returns the line of each request, or `-`.
     fn lines(requests: &[&str]) -> String {
         let scratch = tempfile::tempdir().unwrap();
         let frame = |word: &str| {
             let (name, line) = word.split_once(':').unwrap();
-            let folder = if ["app", "db"].contains(&name) { "." } else { "site-packages" };
+            let folder = match name {
+                "app" | "db" => ".",
+                "std" => "lib/python3",
+                _ => "site-packages",
+            };
             let file = scratch.path().join(folder).join(name);
             fs::create_dir_all(file.parent().unwrap()).unwrap();
             fs::write(&file, "code\n".repeat(50)).unwrap();
@@ -223,6 +252,26 @@ mod tests {
     fn a_thread_that_only_waits_is_not_the_sender() {
         assert_eq!(lines(&["app:2 | orm:9 app:41", "app:2 | orm:9 app:43"]), "app:41 app:43");
         assert_eq!(lines(&["app:2 | orm:9 web:5", "app:2 | orm:9 app:43"]), "- app:43");
+    }
+
+    #[test]
+    fn a_main_thread_that_wakes_to_poll_is_not_the_sender() {
+        // The main thread is elsewhere at the second of three requests.
+        let with_main_thread_at = |awake: &str, application: &str| {
+            let requests = [("std:1 web:3", 1), (awake, 2), ("std:1 web:3", 3)]
+                .map(|(main, line)| format!("{main} app:9 | driver:7 orm:9 {application}:{line} web:5"));
+            lines(&requests.each_ref().map(String::as_str))
+        };
+        assert_eq!(with_main_thread_at("std:2 web:3", "app"), "app:1 app:2 app:3");
+        assert_eq!(with_main_thread_at("web:4", "app"), "app:1 app:2 app:3");
+        assert_eq!(with_main_thread_at("std:2 web:3", "shop"), "shop:1 shop:2 shop:3");
+        // Both threads move within packages, so either could be the sender.
+        assert_eq!(with_main_thread_at("web:4", "shop"), "- - -");
+    }
+
+    #[test]
+    fn a_sender_is_told_from_a_pool_even_if_one_helper_sends_everything() {
+        assert_eq!(lines(&["pool:1 | orm:9 db:4 app:41", "pool:2 | orm:9 db:4 app:43"]), "app:41 app:43");
     }
 
     #[test]

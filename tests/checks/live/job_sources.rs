@@ -86,6 +86,16 @@ fn real_job_in_node_has_its_lines_and_a_fix() {
 }
 
 #[test]
+#[ignore = "needs MySQL and Node.js: .ci/full runs it"]
+fn real_job_in_node_gets_no_line_from_a_promise_that_waits_for_something_else() {
+    let sandbox = Sandbox::new("source-callbacks");
+    let mut command = audit(&sandbox, "node debit_callbacks.cjs", "--server mysql --schema schema.sql");
+    command.current_dir(format!("{ROOT}/tests/jobs/runtimes"));
+    let report = sandbox.run(command, 1).stdout;
+    assert_says(&report, &["A [1] SELECT balance", "B [2] UPDATE"]);
+}
+
+#[test]
 #[ignore = "needs PostgreSQL, Ruby and PHP: .ci/full runs it"]
 fn real_jobs_in_ruby_and_php_have_their_lines() {
     let sandbox = Sandbox::new("source-scripts");

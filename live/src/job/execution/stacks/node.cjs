@@ -3,7 +3,7 @@
 //
 // No stack is left while the request is held, so this keeps those of the writes that await a response. A driver
 // that queues its requests writes from a callback of its own, where the job's code is not on the stack. The answer
-// is then the stack at which the job made the first promise that goes on after the response.
+// is then the stack at which the job made the first promise that goes on as the response arrives.
 "use strict";
 
 const fs = require("node:fs");
@@ -68,7 +68,11 @@ Socket.prototype.write = function tracedWrite(/** @type {unknown[]} */ ...values
 };
 Socket.prototype.push = function (/** @type {unknown[]} */ ...values) {
   writes.delete(this);
-  for (const question of questions) question.hasResponse ||= question.socket === this;
+  // A promise that goes on later, or at the end of the stream, has waited for something else.
+  for (const question of questions.filter(({ socket }) => socket === this && values[0] !== null)) {
+    question.hasResponse = true;
+    setTimeout(() => (question.hasResponse = false)).unref();
+  }
   return Reflect.apply(push, this, values);
 };
 promiseHooks?.createHook({

@@ -21,7 +21,7 @@
 //! # Modules
 //!
 //! - `attempt` conducts one audit. It runs the search for each of the job's `variants`, and `repetition` runs
-//!   it again on the data of earlier runs.
+//!   it again on the data of earlier runs. `memory` checks that a service's cache has hidden nothing.
 //! - `search` chooses the runs, and gets them from a `runner`: real servers, or a `recording`.
 //! - `execution` runs instances on the `servers`, which hold the data and the requests, and leaves a `record`
 //!   of each run.
@@ -40,6 +40,7 @@ mod execution;
 mod explanation;
 mod fix;
 mod guard;
+mod memory;
 mod operator;
 mod record;
 mod recording;

@@ -286,6 +286,21 @@ def late_debit() -> None:
     threading.Timer(0.5, debit).start()
 
 
+REMEMBERED: list[int] = []
+
+
+def cached_debit() -> None:
+    """A service reads the balance only once."""
+    REMEMBERED.append((REMEMBERED[-1] if REMEMBERED else balance()) - 10)
+    sql("UPDATE accounts SET balance = %s WHERE id = 1", REMEMBERED[-1])
+    sql("INSERT INTO ledger (amount) VALUES (-10)")
+
+
+def random_entry() -> None:
+    sql("UPDATE accounts SET balance = balance - 10 WHERE id = 1")
+    sql("INSERT INTO ledger (amount) VALUES (%s)", random.randrange(10**6))
+
+
 def keyed_call() -> None:
     """A repeated run is refused, but two at once may both succeed."""
     if sql("SELECT state FROM tasks WHERE id = 1") != "new":

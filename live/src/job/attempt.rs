@@ -13,6 +13,7 @@ use super::execution::testbed::Testbed;
 use super::explanation::Evidence;
 use super::fix::FixSearch;
 use super::fix::candidates::candidates_for;
+use super::memory::remembered_values;
 use super::record::exchange::Server;
 use super::recording::RECORD_TO;
 use super::repetition::{EarlySeries, audit_after_runs, audit_later_runs, period_of, run_series};
@@ -108,7 +109,7 @@ impl Attempt<'_> {
 
         // A recording is not pruned, so that a test can show that pruning changes no verdict.
         let scope = if std::env::var_os(RECORD_TO).is_some() { Scope::Exhaustive } else { Scope::Pruned };
-        let (period, mut early_series) = (period_of(&audit.job), EarlySeries::new());
+        let (period, mut early_series, untested) = (period_of(&audit.job), EarlySeries::new(), audit.clone());
         let search_results = audit_variants(&mut self.testbed, self.variants, audit, |testbed, audit| {
             // After an error, the series is run again in its own turn, which reports that.
             search_on(testbed, audit, scope, "racing", &mut |testbed, profile| {
@@ -116,7 +117,22 @@ impl Attempt<'_> {
                     .extend(run_series(testbed, profile, period).map(|runs| (testbed.is_equal, runs)));
             })
         })?;
-        if audit.only.is_some() || audit.obstacle.is_some() || audit.failure().is_some() {
+        if audit.obstacle.is_some() || audit.failure().is_some() {
+            return Ok(search_results);
+        }
+        for (variant, search_result) in variants.iter().zip(&search_results) {
+            variant.select(&mut self.testbed);
+            let remembered = remembered_values(&mut self.testbed, &search_result.profile.normaliser)?;
+            if let Some(name) = remembered.first() {
+                (*audit, self.testbed.pace.restarts_services) = (untested, true);
+                let result = self.run_search(audit);
+                audit.notes.push(format!(
+                    "The service was restarted for each run, because only then did {name} repeat in serial runs."
+                ));
+                return result;
+            }
+        }
+        if audit.only.is_some() {
             return Ok(search_results);
         }
 

@@ -239,6 +239,24 @@ fn real_jobs_are_compared_in_a_second_mysql_schema() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: .ci/full runs it"]
+fn real_jobs_are_restarted_if_a_value_varies_only_because_it_is_cached() {
+    let sandbox = Sandbox::new("job-cached");
+    let report = |request: &str, flags: &str, code| {
+        let mut command = case(&sandbox, "service", flags);
+        command.args(["--request", request]);
+        sandbox.run(command, code).stdout
+    };
+    for flags in ["", "--schedule order:1"] {
+        assert_says(
+            &report("POST /cached_debit", flags, 1),
+            &["loses an update", "only then did accounts.balance repeat"],
+        );
+    }
+    assert!(!report("POST /random_entry", "", 0).contains("restarted"));
+}
+
+#[test]
 #[ignore = "needs Redis and PostgreSQL: .ci/full runs it"]
 fn real_jobs_as_services_and_with_rivals() {
     let sandbox = Sandbox::new("job-rivals");

@@ -143,13 +143,18 @@ fn visit(row: &mut Row, mut visitor: impl FnMut(Slot, &mut String)) {
 impl Noise {
     /// Returns the names of the masked slots and labels, for the report.
     pub(crate) fn names(&self) -> BTreeSet<String> {
+        self.opaque.iter().map(|slot| slot.name.clone()).chain(self.readable_names()).collect()
+    }
+
+    /// Returns the names of the slots and labels in which only single words are masked.
+    pub(crate) fn readable_names(&self) -> BTreeSet<String> {
         let partial = self.words.iter().filter(|(slot, _)| !self.opaque.contains(slot));
         let labelled = partial.flat_map(|(Slot { name, .. }, labels)| {
             labels
                 .keys()
                 .map(move |label| if label.is_empty() { name.clone() } else { format!("{label} in {name}") })
         });
-        labelled.chain(self.opaque.iter().map(|slot| slot.name.clone())).collect()
+        labelled.collect()
     }
 
     /// Replaces the varying words of a row with [`VARIES`].

@@ -247,13 +247,18 @@ fn real_jobs_are_restarted_if_a_value_varies_only_because_it_is_cached() {
         command.args(["--request", request]);
         sandbox.run(command, code).stdout
     };
-    for flags in ["", "--schedule order:1"] {
+    for flags in ["", "--schedule order:2"] {
         assert_says(
             &report("POST /cached_debit", flags, 1),
             &["loses an update", "only then did accounts.balance repeat"],
         );
     }
-    assert!(!report("POST /random_entry", "", 0).contains("restarted"));
+    let random = report("POST /random_entry", "", 0);
+    assert_says(
+        &random,
+        &["between serial runs: ledger.amount", "loses part of its work when an instance is killed"],
+    );
+    assert!(!random.contains("restarted"), "{random}");
 }
 
 #[test]

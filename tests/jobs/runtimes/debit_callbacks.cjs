@@ -8,9 +8,13 @@ const pool = mysql.createPool(String(process.env.DATABASE_URL));
 const progress = new EventEmitter();
 once(progress, "debited").then(() => pool.end());
 
-pool.query("SELECT balance FROM accounts WHERE id = 1", (_, rows) => {
-  const [{ balance }] = /** @type {{ balance: number }[]} */ (/** @type {unknown} */ (rows));
-  pool.query("UPDATE accounts SET balance = ? WHERE id = 1", [balance - 10], () => {
-    setTimeout(() => progress.emit("debited"), 50);
+function debit() {
+  pool.query("SELECT balance FROM accounts WHERE id = 1", (_, rows) => {
+    const [{ balance }] = /** @type {{ balance: number }[]} */ (/** @type {unknown} */ (rows));
+    pool.query("UPDATE accounts SET balance = ? WHERE id = 1", [balance - 10], () => {
+      setTimeout(() => progress.emit("debited"), 50);
+    });
   });
-});
+}
+
+pool.promise().query("SELECT count(*) FROM accounts").then(debit);

@@ -1,4 +1,16 @@
-//! Summarises SQL from its tokens, without parsing it.
+//! Summarises the SQL that passes through a proxy, from its tokens.
+//!
+//! Each statement gets a text to show, a *signature* by which it is found again in another run, and a [`Kind`]:
+//!
+//! ```text
+//! sent        UPDATE locks SET owner='a1' WHERE id = $1      with the parameter 7
+//! text        UPDATE locks SET owner='a1' WHERE id = 7
+//! signature   UPDATE locks SET owner = ? WHERE id = $1
+//! ```
+//!
+//! A verdict rests on this summary, so it must exist for any input, including invalid SQL, extensions and a dump's commands
+//! to its client. `sqlparser` refuses those. Only `job::explanation` uses that crate, because it needs a syntax tree and can
+//! do without one.
 
 mod rows;
 mod script;
@@ -9,7 +21,7 @@ use std::mem;
 use crate::wire::{Access, Request, Role, shorten};
 pub(super) use rows::{Session, Stored, Tables};
 pub(crate) use script::script;
-use token::{Token, next_token};
+use token::{Token, tokens};
 
 /// The characters shown of a request or response.
 pub(super) const WIDTH: usize = 400;
@@ -114,8 +126,8 @@ impl Activity {
         let join = |part: fn(&Statement) -> &str| batch.iter().map(part).collect::<Vec<_>>().join("; ");
         Request {
             id,
-            text: condense(&join(|it| &it.text)),
-            signature: join(|it| &it.signature),
+            text: condense(&join(|statement| &statement.text)),
+            signature: join(|statement| &statement.signature),
             role: role.unwrap_or(Role::Chatter),
             access: batch.iter().map(Statement::access).max().unwrap_or(Access::Read),
             keys: batch.iter().filter_map(Statement::stored_table).collect(),
@@ -142,11 +154,15 @@ impl Activity {
 /// Shortens SQL. An ORM lists every column, and what matters most, such as `FOR UPDATE`, comes last.
 pub(crate) fn condense(sql: &str) -> String {
     const LIST_WIDTH: usize = 80;
-    let columns =
-        sql.split_once(" FROM ").filter(|it| it.0.starts_with("SELECT ") && it.0.len() > LIST_WIDTH);
-    let sql = columns
-        .filter(|it| !it.0.contains('('))
-        .map_or(sql.to_owned(), |it| format!("SELECT … FROM {}", it.1));
+    let sql = match sql.split_once(" FROM ") {
+        // A list with a call stays, because the call may take a lock.
+        Some((list, rest))
+            if list.starts_with("SELECT ") && list.len() > LIST_WIDTH && !list.contains('(') =>
+        {
+            format!("SELECT … FROM {rest}")
+        }
+        _ => sql.to_owned(),
+    };
     match sql.char_indices().nth_back(WIDTH / 4 - 1) {
         Some((end, _)) if sql.chars().count() > WIDTH => shorten(&sql, WIDTH - WIDTH / 4) + &sql[end..],
         _ => sql,
@@ -180,13 +196,7 @@ impl Statement {
 
 /// Splits `sql` into statements. `parameters` has the text to show for each placeholder, where there is one.
 pub(super) fn statements(dialect: Dialect, sql: &str, parameters: &[Option<String>]) -> Vec<Statement> {
-    let (mut tokens, mut rest) = (Vec::new(), sql);
-    while !rest.is_empty() {
-        let (token, length) = next_token(rest, dialect);
-        let (source, tail) = rest.split_at(length);
-        tokens.push((token, source));
-        rest = tail;
-    }
+    let tokens = Vec::from_iter(tokens(sql, dialect));
     let parts = tokens.split(|&(_, source)| source == ";");
     let mut statements: Vec<_> = parts.map(|part| summarise(dialect, part, parameters)).collect();
     statements.retain(|statement| !statement.text.is_empty());
@@ -194,6 +204,18 @@ pub(super) fn statements(dialect: Dialect, sql: &str, parameters: &[Option<Strin
         statements.push(Statement::named(";", Kind::Ping));
     }
     statements
+}
+
+/// Returns what follows the first `WHERE` of a statement, or `None` if it has none.
+pub(crate) fn condition(dialect: Dialect, statement: &str) -> Option<&str> {
+    let mut end = 0;
+    for (token, source) in tokens(statement, dialect) {
+        end += source.len();
+        if token == Token::Word && source.eq_ignore_ascii_case("where") {
+            return Some(&statement[end..]);
+        }
+    }
+    None
 }
 
 /// Replaces each statement for which `edit` returns a text. That gets the statement, and its signature in lower case.
@@ -287,7 +309,7 @@ fn classify_mysql(words: &[&str]) -> Kind {
             Kind::Work
         }
         ["select", ..] if reads_nothing && (has(&["@"]) || has(&MYSQL_CATALOGUE)) => Kind::Setup,
-        ["select", ..] if words.windows(2).any(|it| it == ["from", "information_schema"]) => Kind::Setup,
+        ["select", ..] if words.windows(2).any(|pair| pair == ["from", "information_schema"]) => Kind::Setup,
         ["set", "@", ..] if has(&["from"]) => Kind::Work,
         ["do"] => Kind::Ping,
         _ => classify(words),
@@ -297,6 +319,13 @@ fn classify_mysql(words: &[&str]) -> Kind {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_condition_does_not_begin_in_a_literal_or_a_quoted_name() {
+        let sql = r#"UPDATE t SET note = 'see where 2 went', "where" = 2 WHERE fence < 3"#;
+        assert_eq!(condition(Dialect::Postgres, sql), Some(" fence < 3"));
+        assert_eq!(condition(Dialect::Mysql, r"UPDATE t SET `where` = 'it\'s where 2'"), None);
+    }
 
     #[test]
     fn long_sql_keeps_its_table_and_its_end() {

@@ -9,8 +9,7 @@
 //! inconclusive. The conditions are narrow because real damage often looks similar: a counter that is one too
 //! high may count attempts, or be a double charge.
 //!
-//! `docs/jobs.md` lists the rules for users. Names such as `claim_counted` are jobs in
-//! `tests/jobs/VERDICTS.tsv`.
+//! Names such as `claim_counted` are jobs in `tests/jobs/VERDICTS.tsv`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +25,7 @@ use crate::job::record::exchange::{Exchange, words_of};
 use crate::job::record::serial::{ClockAdvance, Order, SerialRuns};
 use crate::job::record::state::{Cell, Place, Row, Rows, State};
 use crate::job::record::{A, B, Ending, Trial};
-use crate::wire::Access;
+use crate::wire::{Access, sql};
 
 /// A harmless reason for a difference.
 ///
@@ -340,20 +339,21 @@ impl Mismatch<'_> {
     fn is_token(&self, Difference { name, actual, .. }: &Difference) -> bool {
         let name = words_of(name).next_back().unwrap_or_default().to_lowercase();
         let has_word = |text: &str, word: &str| words_of(text).any(|own| own.eq_ignore_ascii_case(word));
-        let condition_of = |write: &Exchange| match write.access {
+        let tests_token = |write: &Exchange| match write.access {
             // A script can test any of its arguments.
-            Access::Script => Some(write.text.clone()),
-            _ => write.text.to_lowercase().split_once(" where ").map(|(_, condition)| condition.to_owned()),
+            Access::Script => has_word(&write.text, actual),
+            _ => write
+                .statements
+                .iter()
+                .filter_map(|statement| sql::condition(write.server.dialect(), statement))
+                .any(|condition| has_word(condition, actual)),
         };
         self.instances().any(|exchanges| {
             let draw = exchanges.iter().position(|sent| {
                 sent.response.split(' ').next() == Some(actual) && has_word(&sent.shown, &name)
             });
             let after_draw = draw.map_or(&[][..], |index| &exchanges[index + 1..]).iter();
-            after_draw
-                .filter(|sent| self.profile.writes.contains(sent))
-                .filter_map(|sent| condition_of(sent))
-                .any(|condition| has_word(&condition, actual))
+            after_draw.filter(|sent| self.profile.writes.contains(sent)).any(|write| tests_token(write))
         })
     }
 

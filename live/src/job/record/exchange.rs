@@ -23,6 +23,7 @@ use super::mask::{Mask, pattern};
 use super::state::Place;
 use super::{Timestamp, now};
 use crate::wire::returned::Returned;
+use crate::wire::sql::Dialect;
 use crate::wire::{self, Access, Answer, Request, Response, Role, Summary};
 
 /// The lengths, in characters, to which texts are shortened, so that a large payload does not fill the
@@ -59,6 +60,11 @@ impl Server {
 
     pub(crate) fn is_channel(self) -> bool {
         matches!(self, Server::RedisChannels | Server::PostgresChannels)
+    }
+
+    /// Returns the SQL dialect of a database.
+    pub(crate) fn dialect(self) -> Dialect {
+        if self == Server::Mysql { Dialect::Mysql } else { Dialect::Postgres }
     }
 
     pub(crate) fn storage(self) -> Storage {

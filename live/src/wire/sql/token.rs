@@ -1,14 +1,29 @@
-//! Splits SQL into tokens.
+//! Splits SQL into tokens. It accepts any text: an unterminated string or comment lasts to the end.
 
 use super::Dialect;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Token {
+    /// White space or a comment.
     Space,
+    /// A keyword or a name, with any quotes.
     Word,
     Literal,
     Parameter,
     Symbol,
+}
+
+/// Returns each token of `sql` with its text. The texts add up to `sql`.
+pub(super) fn tokens(mut sql: &str, dialect: Dialect) -> impl Iterator<Item = (Token, &str)> {
+    std::iter::from_fn(move || {
+        if sql.is_empty() {
+            return None;
+        }
+        let (token, length) = next_token(sql, dialect);
+        let (source, rest) = sql.split_at(length);
+        sql = rest;
+        Some((token, source))
+    })
 }
 
 /// Returns the kind and the length in bytes of the token with which `sql` starts.
@@ -25,6 +40,7 @@ pub(super) fn next_token(sql: &str, dialect: Dialect) -> (Token, usize) {
         [b'\'' | b'"', ..] if is_mysql => (Token::Literal, string_end(sql, 1, true)),
         [b'`', ..] if is_mysql => (Token::Word, through(1, "`")),
         [b'?', ..] if is_mysql => (Token::Parameter, 1),
+        // In MySQL, `--` begins a comment only before white space, so `1--1` is a subtraction.
         [b'-', b'-', next, ..] if is_mysql && !next.is_ascii_whitespace() => (Token::Symbol, 1),
         [b'$', ..] if is_mysql => (Token::Symbol, 1),
         [b'-', b'-', ..] => (Token::Space, through(2, "\n")),
@@ -43,7 +59,7 @@ pub(super) fn next_token(sql: &str, dialect: Dialect) -> (Token, usize) {
         }
         _ => match &sql[..run(0, is_word)] {
             "" => (Token::Symbol, 1),
-            word if ["null", "true", "false"].iter().any(|it| it.eq_ignore_ascii_case(word)) => {
+            word if ["null", "true", "false"].iter().any(|name| name.eq_ignore_ascii_case(word)) => {
                 (Token::Literal, word.len())
             }
             word => (Token::Word, word.len()),
@@ -51,6 +67,7 @@ pub(super) fn next_token(sql: &str, dialect: Dialect) -> (Token, usize) {
     }
 }
 
+/// Returns the offset after the string whose content begins at `at`. A doubled quote does not end it.
 fn string_end(sql: &str, mut at: usize, has_escapes: bool) -> usize {
     let quote = sql.as_bytes()[at - 1];
     loop {

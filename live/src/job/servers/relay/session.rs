@@ -219,7 +219,7 @@ impl Session<'_> {
     /// nothing.
     fn edit(&mut self, chunk: &[u8], continues: bool) -> (Vec<u8>, Vec<String>) {
         let Some(editor) = &mut self.editor else { return (chunk.to_vec(), Vec::new()) };
-        let dialect = if self.lane.server == Server::Mysql { Dialect::Mysql } else { Dialect::Postgres };
+        let dialect = self.lane.server.dialect();
         let signatures = RefCell::new(Vec::new());
         let edit = |statement: &str, signature: &str| {
             signatures.borrow_mut().push(signature.to_owned());

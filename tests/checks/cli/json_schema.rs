@@ -44,9 +44,9 @@ fn the_released_paths_of_output_schemas_resolve() {
 
 /// Editors read these through taplo, which cannot follow a relative `$ref`.
 #[test]
-fn the_released_paths_of_toml_schemas_hold_copies() {
+fn the_released_paths_of_toml_schemas_are_links() {
     for file in ["design.schema.json", "scenario-file.schema.json"] {
-        assert!(read_from_docs(file) == published(file), "copy docs/schemas/{file} to docs/");
+        assert!(read_from_docs(file) == published(file), "link docs/{file} to schemas/{file}");
     }
 }
 

@@ -2,6 +2,30 @@
 //!
 //! A finding involves an older grant *A* and a newer grant *B*. Only safety violations are blamed. Each rule
 //! is one function, whose documentation mirrors the rule's row in `docs/contract.md`.
+//!
+//! # Cause, not coincidence
+//!
+//! Rules 1 to 4 explain only the anomalies that the violated guarantee protects against (see `service`). An early
+//! takeover is not the client's bug if it waited out the lease on a monotonic clock that ran fast, so rule 8 applies.
+//! If a database server's clock jumped during the statement, rule 3 applies. Rule 6 includes silent data loss, but a
+//! crash may lose a change of which no client has learnt.
+//!
+//! Rule 8 needs an excuse that accounts for the *overrun*, which starts at A's deadline or when A learns of the loss,
+//! and ends with A's request or the end of A's belief. Without an excuse, rule 7 applies.
+//!
+//! | Excuse | Sufficient | Not sufficient |
+//! |---|---|---|
+//! | Pause | A is 2 s late and was paused for 8 s. | A is 2 s late and was paused for 1 ms. |
+//! | Clock | A's check passes 3 s late because its clock was set back by 60 s. | The clock was set forward, which makes checks stricter. |
+//! | Delay | A's checked write arrives late, or a fault of the service or its links delays A's renewal. | A is partitioned from the ledger and does not renew. |
+//!
+//! A client that never checks is excused for an overlap only by a pause that spans its deadline. A client with a
+//! deadline timer is also excused by a slow clock, and while it waits for a request that it sent in time. A client
+//! that loses its lease to a fault and is still trying to renew is excused until its next due check.
+//!
+//! client-go starts its timer when a response arrives, so it passes its deadline by that round trip. That is no bug
+//! while the service's lease still runs. Beyond the lease, it can be a root cause, but is not listed next to another
+//! one.
 
 mod holder;
 mod resource;

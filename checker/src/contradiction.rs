@@ -1,4 +1,8 @@
 //! Detection of malformed histories whose entries contradict each other.
+//!
+//! A history that no real system could produce, such as one with a completion before its invocation, is invalid
+//! input, and the checker draws no conclusions from it. A repeated record, or an outcome that is resolved later, is
+//! not a contradiction. One between entries that are over 2,048 operations or grants apart can be missed.
 
 mod consistency;
 mod holds;

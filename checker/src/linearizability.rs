@@ -2,7 +2,7 @@
 //!
 //! [`analyse`](crate::analyse) also reads what the lock service and the resource recorded. This module passes only
 //! what clients did and saw to `fencepost-linear`. The two results constrain each other: see
-//! [`disagreement`] and `docs/checking.md`.
+//! [`disagreement`].
 
 mod export;
 mod ledger;

@@ -19,6 +19,20 @@
 //! ```
 //!
 //! [`Auditor`] is the entry point. `docs/audit.md` defines the checks.
+//!
+//! # Known gaps
+//!
+//! `docs/audit.md` has the general limits. These narrower ones are candidates for new experiments:
+//!
+//! - An election is judged by its events alone, so a candidate that unseats the leader without an overlap passes.
+//! - A lost wake-up passes if the waiter retries when the lease ends. A waiter that enters after losing its place in
+//!   a queue may raise only `late-grant`, and `node-etcd3` shows that caution only in some runs.
+//! - On PostgreSQL and MySQL, only the rows of the adapter's database are read. On etcd, a deletion in a lease's last
+//!   second and the renewal of another client's lease are missed.
+//! - After a pause, some runtimes fire a timeout although the response has arrived. The call's later requests are
+//!   then not tested.
+//! - Only Redis and Valkey are made to refuse writes. A Lua script that only reads at that moment gets no error, and
+//!   the card counts that call as tested.
 
 // The layers, from the bottom: timing, log and finding; profile; experiment; trial; invariants; script;
 // outcome; coverage and card; queue; session.

@@ -2,6 +2,9 @@
 //!
 //! `consul/client.rs` implements the lock, `consul/server.rs` the server and `consul/catalog.rs` the
 //! replicated state. The lock-delay is in `cluster/lock_delay.rs`.
+//!
+//! A renewal can succeed while the session's invalidation is being committed. Only the lock-delay then keeps the next
+//! holder out. Not modelled: client agents and Serf gossip.
 
 pub mod api;
 pub mod catalog;

@@ -5,6 +5,9 @@
 //!
 //! This model follows the library's source and AWS's documentation, and has not been compared with the real service.
 //! `docs/which-lock.md` lists what it assumes and omits.
+//!
+//! It also omits DynamoDB's own TTL, items that a release keeps, data stored in the item, and a heartbeat thread that
+//! one slow lock delays for all others. A worker calls `acquireLock` again whenever a call gives up.
 
 mod client;
 mod table;

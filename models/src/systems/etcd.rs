@@ -3,6 +3,14 @@
 //! `etcd/client/mutex.rs` implements the lock, and `etcd/client/session.rs` renews its lease.
 //! `etcd/server.rs` is the server and `etcd/store.rs` the replicated state. Only the leader tracks lease
 //! expiry (`consensus/lessor.rs`).
+//!
+//! Not modelled: lease checkpoints, and a bug by which a just-revoked lease is renewed successfully. The 3.4 series
+//! has two of the fixes that `etcd_version` switches. Since 3.4.21, a single server syncs before it responds. Since
+//! 3.4.31, a deposed leader does not revoke live leases.
+//!
+//! Jepsen reports that etcd 3.4.3 lost about 18 % of updates. The scenario `etcd-jepsen-343` follows the released
+//! test and loses about 10 %. It loses about 18 % if only the leader is paused, as in an earlier revision of that
+//! test. Which revision Jepsen reported is unknown.
 
 pub mod api;
 mod client;

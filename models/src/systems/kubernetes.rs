@@ -2,6 +2,9 @@
 //!
 //! `kubernetes/client.rs` implements the election. The servers (`kubernetes/server.rs`) only store objects
 //! (`kubernetes/objects.rs`) and do not enforce leases: each candidate judges expiry by its own clock.
+//!
+//! The defaults are a `LeaseDuration` of 15 s, a `RenewDeadline` of 10 s and a `RetryPeriod` of 2 s. The last two
+//! scale with the lease.
 
 pub mod api;
 mod client;

@@ -6,6 +6,10 @@
 //!
 //! Sources: `locking-functions`, `innodb-consistent-read`, `innodb-locks-set` and `innodb-parameters` in the MySQL 8.4
 //! manual, and a 9.6 server.
+//!
+//! Snapshots, timeouts, disconnected waiters, read-only servers, the semi-synchronous fallback and losses in a
+//! process crash were observed on that server. Not modelled: SERIALIZABLE, MariaDB's `innodb_snapshot_isolation`,
+//! several replicas, and relaxed flushing together with replication.
 
 mod controller;
 mod defects;

@@ -7,6 +7,14 @@
 //! The model uses Raft instead of Zab: an epoch is a term, and the most up-to-date log wins an election. A
 //! lock cannot observe the difference. A new Zab leader synchronizes its log to a quorum before serving
 //! requests, and a Raft leader achieves the same by committing its no-op entry.
+//!
+//! Clients expire their own sessions, as in ZooKeeper 3.9.3. A follower responds up to a second before it reports the
+//! activity to the leader, so a client that was silent for about its timeout can acquire the lock and lose it at
+//! once. On ZooKeeper 3.8.0, with a 10 s timeout and 9 to 13 s of silence, that happened to 14 of 100 sessions on
+//! followers and none of 50 on the leader.
+//!
+//! Not modelled: a standalone 3.8.0 server never responds on a connection that it accepts in its first 10 to 30 ms.
+//! The comparison in `docs/validation.md` avoids that defect with a relay.
 
 pub mod api;
 mod client;

@@ -1,5 +1,14 @@
-//! The behaviour of each consensus service while a disk stalls. The expectations for ZooKeeper and Consul are those
-//! measured on real servers: see "Consensus-based locks" in `docs/which-lock.md`.
+//! The behaviour of each consensus service while a disk stalls.
+//!
+//! | Service | Stalled leader | If it is also partitioned |
+//! |---|---|---|
+//! | etcd, Kubernetes, Chubby | It is replaced. | It does not notice. |
+//! | ZooKeeper | It commits through its followers. | It steps down after `syncLimit`. |
+//! | Consul | It renews sessions, but commits nothing. | It keeps renewing sessions that a new leader can end. |
+//!
+//! The last two rows were measured on three servers of ZooKeeper 3.8.0 and Consul 1.7.3. `strace` delayed each fsync by
+//! 45 s, and `SIGSTOP` silenced the followers. The default hunt misses Consul's case, which needs both faults for about a
+//! minute and a job that outlasts them.
 
 use std::ops::Range;
 

@@ -10,6 +10,10 @@
 //! 5. moves the slot to another shard when an operator asks (`cluster/migration.rs`).
 //!
 //! All locks and token counters are in one slot, as if they had a common hash tag.
+//!
+//! Every client reloads the slot map after `CLUSTERDOWN` and when it reconnects. Not modelled: drivers' own retry
+//! rules, Lettuce's periodic topology refresh, manual failover, atomic slot migration, replica migration and reads
+//! from replicas.
 
 mod bus;
 mod conf;

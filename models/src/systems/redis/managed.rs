@@ -7,6 +7,12 @@
 //! The servers are those of `replication.rs`. A control plane replaces a failed primary (`managed/control.rs`). The nodes of
 //! `redis-managed` persist nothing, so a primary that restarts before it is replaced comes back empty, and its replicas copy
 //! that. Those of `redis-durable` share a transaction log (`persistence/log.rs`).
+//!
+//! A replaced primary is assumed to go offline. Expiry in `redis-durable` follows the primary's wall clock, so a lock
+//! that has already expired on the clock of a new primary is reported as lost in the failover.
+//!
+//! Not modelled: drivers that watch DNS or reconnect after `READONLY`, the replacement of dead nodes, reader
+//! endpoints, Redisson's replicated mode, serverless caches, asynchronous durability and MemoryDB's cluster protocol.
 
 pub(super) mod control;
 

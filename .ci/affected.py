@@ -128,6 +128,7 @@ RULES = [
     ("tests/audit/* tests/jobs/* tests/live/* tests/recipes/*", crates("live") | subjects("live") | REAL_SERVERS),
     ("tests/released/*", subjects("released live hunt::saved_findings") | full("job_audits")),
     ("tests/*", ROOT_TESTS | crates("reports") | steps("browser") | full("all_seeds")),
+    ("examples/re*.toml", ROOT_TESTS | crates("scenarios")),
     ("examples/*", ROOT_TESTS | REAL_SERVERS | steps("tools")),
     # The manual. The tests that quote a page are added by `of_readers`.
     ("docs/*.schema.json", ROOT_TESTS | crates("scenarios") | steps("audit") | full("book")),

@@ -1,4 +1,4 @@
-//! Charts of `docs/performance.md`, and where its tables go.
+//! Charts of `benches/README.md`, and where its tables go.
 
 use std::error::Error;
 use std::fs;

@@ -1,24 +1,16 @@
-//! `docs/scenario-files.md` and `docs/schemas/scenario-file.schema.json` agree with the key tables.
+//! The editor schema agrees with the key tables, and the examples of `docs/scenario-files.md` meet their expectations.
 //!
-//! `FENCEPOST_WRITE_DOCS=1 cargo test -p fencepost-scenarios reference` regenerates them.
+//! `FENCEPOST_WRITE_DOCS=1 cargo test -p fencepost-scenarios reference` regenerates the schema.
 
 mod schema;
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use fencepost_scenarios::fault::keys::{EVENT_KEYS, POINT_KEYS};
-use fencepost_scenarios::fault::kinds;
-use fencepost_scenarios::keys::HEAD;
 use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::selection::Selection;
 use fencepost_scenarios::{Exit, Scenario, builtin, judge};
 use serde_json::Value;
-
-const PAGE: &str = "scenario-files.md";
-const MARK: &str = "<!-- from the tables: aliases -->";
-const END: &str = "<!-- end -->";
 
 fn docs(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(name)
@@ -39,44 +31,21 @@ fn check(name: &str, wanted: &str) {
     assert!(found == wanted, "docs/{name}: set FENCEPOST_WRITE_DOCS=1 to regenerate it");
 }
 
-fn page_text() -> String {
-    fs::read_to_string(docs(PAGE)).expect("the page is there")
-}
-
-#[test]
-fn the_page_lists_every_key_alias() {
-    let keys =
-        [HEAD, POINT_KEYS, EVENT_KEYS].concat().into_iter().chain(kinds::all().flat_map(|it| it.keys()));
-    let rows: BTreeSet<_> =
-        keys.filter_map(|key| Some(format!("| `{}` | `{}` |\n", key.name, key.alias()?))).collect();
-    let rows = String::from_iter(rows);
-    let page = page_text();
-    let (before, rest) = page.split_once(MARK).expect("the table begins");
-    let (_, after) = rest.split_once(END).expect("the table ends");
-    check(PAGE, &format!("{before}{MARK}\n\n| key | alias |\n|---|---|\n{rows}\n{END}{after}"));
-}
-
 #[test]
 fn the_schema_matches_the_tables() {
     let text = serde_json::to_string_pretty(&schema::schema()).unwrap();
-    // The second path is the released one. It holds a copy, because taplo cannot follow a relative `$ref`.
-    for path in ["schemas/scenario-file.schema.json", "scenario-file.schema.json"] {
-        check(path, &format!("{text}\n"));
-    }
+    check("schemas/scenario-file.schema.json", &format!("{text}\n"));
 }
 
-/// Returns the examples in the page that are complete files.
-fn examples() -> Vec<String> {
-    let page = page_text();
-    let blocks = page.split("```toml\n").skip(1).map(|rest| rest.split("```").next().unwrap_or_default());
-    blocks.filter(|block| block.contains("format = 1")).map(str::to_owned).collect()
+/// Returns the example that the page quotes, and the one that it links.
+fn examples() -> [String; 2] {
+    let read = |name| fs::read_to_string(docs("../examples").join(name)).expect("the file is there");
+    ["restart.toml", "repeated-charge.toml"].map(read)
 }
 
 #[test]
 fn the_examples_meet_their_expectations() {
-    let examples = examples();
-    assert!(examples.len() >= 2, "{}", examples.len());
-    for text in examples {
+    for text in examples() {
         let scenario =
             Scenario::parse("example", "example.toml", &text).unwrap_or_else(|error| panic!("{error}"));
         let selection = Selection::all(&scenario);

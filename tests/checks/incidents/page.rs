@@ -95,7 +95,9 @@ fn section(id: &str, symptom: Symptom, described: &mut Vec<(Entry, String)>) -> 
             };
             let typical = causes.iter().zip(&links).filter(|(failure, _)| is_typical(failure));
             let list = Vec::from_iter(typical.map(|(_, link)| link.as_str())).join(", ");
-            writeln!(text, "| {} | {list} |", capitalised(answer.meaning())).unwrap();
+            if !list.is_empty() {
+                writeln!(text, "| {} | {list} |", capitalised(answer.meaning())).unwrap();
+            }
         }
     }
     text + &entries

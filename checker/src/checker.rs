@@ -51,6 +51,7 @@ use crate::lock::overhead::LockOverhead;
 pub struct Checker {
     header: Header,
     consistency: Consistency,
+    /// The state of each lock, indexed by [`LockId`].
     locks: Vec<Views>,
     grants: Grants,
     operations: Operations,
@@ -59,11 +60,15 @@ pub struct Checker {
     findings: Findings,
     counts: Counts,
     jobs: Jobs,
+    /// The latency of each acknowledged acquire.
     acquire_ns: Vec<u64>,
     overhead: LockOverhead,
+    /// The longest fault-free round trip so far, which sets the tolerance of the measured intervals.
     round_trip_ns: u64,
-    /// The same for reads and renewals alone. The send time of an acquire can be that of an earlier keepalive.
+    /// The longest fault-free round trip of a read or renewal. Acquires are left out, because the send time of one
+    /// can be that of an earlier keepalive.
     request_ns: u64,
+    /// The time of the latest entry.
     last_ns: u64,
     reads: Reads,
     guards: Guards,
@@ -179,6 +184,7 @@ impl Checker {
         }
     }
 
+    /// Re-evaluates whether `lock` is stuck or blocked. Both need an owner view, so the lock must have a service.
     fn update_waiting(&mut self, lock: LockId, at: Moment) {
         let Checker { locks, grants, header, faults, .. } = self;
         if !header.locks.get(lock.0 as usize).is_some_and(|lock| lock.service) {

@@ -172,7 +172,7 @@ impl GrantFate {
 
     /// Returns the latest fencing token recorded before entry `index`, if any.
     pub fn token_before(&self, index: u64) -> Option<u64> {
-        self.tokens.iter().rfind(|(told, _)| told.index < index).map(|&(_, token)| token)
+        self.tokens.iter().rfind(|(appeared, _)| appeared.index < index).map(|&(_, token)| token)
     }
 
     /// Returns the latest period of ownership, as known before entry `index`.

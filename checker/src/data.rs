@@ -82,7 +82,9 @@ impl Data {
 
     /// Returns `true` if the resource offers no guarantees.
     pub(crate) fn is_unfenced(&self, resource: ResourceId) -> bool {
-        self.ledgers.get(resource.0 as usize).is_some_and(|it| it.fence.promise == FencePromise::NOTHING)
+        self.ledgers
+            .get(resource.0 as usize)
+            .is_some_and(|ledger| ledger.fence.promise == FencePromise::NOTHING)
     }
 
     /// Returns the status of guarantee 3 across all resources.
@@ -173,12 +175,12 @@ impl Data {
             Value::Record(record) => {
                 let list = self.lists.intern(&record.debits);
                 let new = self.lists.difference(std::mem::replace(&mut ledger.seen, list), list).added;
-                ledger.denied.clear();
+                ledger.hidden_debits.clear();
                 new.iter().for_each(|&debit| self.record_observed(debit, at));
                 if is_past { self.debits_missing_in(list, resource, invoked) } else { Vec::new() }
             }
             Value::Charged(charged) => {
-                charged.debits.iter().for_each(|debit| _ = ledger.denied.remove(debit));
+                charged.debits.iter().for_each(|debit| _ = ledger.hidden_debits.remove(debit));
                 charged.debits.iter().for_each(|&debit| self.record_observed(debit, at));
                 let missing = self.charges_missing_in(charged, resource, invoked).filter(|_| is_past);
                 missing.map(|fate| fate.debit.id).collect()
@@ -186,11 +188,12 @@ impl Data {
             Value::Write(_) | Value::Charge(_) => return,
         };
         let ledger = &mut self.ledgers[resource.0 as usize];
+        // These findings are provisional: `finish` reports one only if no later read or change has cleared it.
         for debit in missing {
             let act = self.fates.find(debit).and_then(|fate| fate.act.as_ref());
             let resource = (resource, ledger.fence.mode);
             let finding = blame.finding(FindingKind::LostDebit, at, resource, Some(debit), (act, None));
-            ledger.denied.insert(debit, finding);
+            ledger.hidden_debits.insert(debit, finding);
         }
     }
 
@@ -233,7 +236,7 @@ impl Data {
         let Some(ledger) = self.ledgers.get_mut(apply.resource.0 as usize) else { return };
         ledger.is_recorded = true;
         if apply.f != F::Read {
-            ledger.denied.clear();
+            ledger.hidden_debits.clear();
         }
         act.is_guarded_by_lock = ledger.fence.checks_owner();
         act.broke_fence = ledger.fence.accept(apply, ledger.version, act.is_stale);
@@ -282,7 +285,7 @@ impl Data {
         let record: &Arc<Record> = &recover.record;
         ledger.is_recorded = true;
         ledger.recovered = Some(at);
-        ledger.denied.clear();
+        ledger.hidden_debits.clear();
         ledger.fence.recover(recover);
         ledger.roll_back(record.version);
         self.replace(recover.resource, (record.balance, &record.debits), by, at, blame);
@@ -296,8 +299,8 @@ impl Data {
             if !ledger.is_recorded {
                 continue;
             }
-            let (resource, left) = ((fate.resource, ledger.fence.mode), fate.end());
-            if left == DebitEnd::Lost
+            let (resource, final_state) = ((fate.resource, ledger.fence.mode), fate.end());
+            if final_state == DebitEnd::Lost
                 && let Some(certain) = fate.certain
             {
                 self.anomalies.lost += 1;
@@ -305,22 +308,23 @@ impl Data {
                     let acts = (fate.act.as_ref(), None);
                     blame.finding(FindingKind::LostDebit, certain, resource, Some(fate.debit.id), acts)
                 };
-                findings.add(fate.wiped.as_deref().cloned().unwrap_or_else(never_stored));
+                findings.add(fate.removal.as_deref().cloned().unwrap_or_else(never_stored));
             }
+            // A confirmed debit also counts as lost if the ledger has it, but the last read of it says otherwise.
             if fate.is_present
                 && fate.certain.is_some()
-                && let Some(denied) = ledger.denied.get(&fate.debit.id)
+                && let Some(finding) = ledger.hidden_debits.get(&fate.debit.id)
             {
                 self.anomalies.lost += 1;
-                findings.add(denied.clone());
+                findings.add(finding.clone());
             }
-            if left == DebitEnd::Phantom {
+            if final_state == DebitEnd::Phantom {
                 self.anomalies.phantom += 1;
-                let made = fate.act.and_then(|act| act.applied).unwrap_or(end);
+                let applied = fate.act.and_then(|act| act.applied).unwrap_or(end);
                 let acts = (fate.act.as_ref(), None);
                 findings.add(blame.finding(
                     FindingKind::PhantomDebit,
-                    made,
+                    applied,
                     resource,
                     Some(fate.debit.id),
                     acts,
@@ -336,6 +340,7 @@ impl Data {
         self.find_wrong_sums(end, blame, findings);
     }
 
+    /// Records the version that a write or charge created.
     fn commit(&mut self, apply: &Apply, debit: DebitId, act: Act) {
         let ledger = &mut self.ledgers[apply.resource.0 as usize];
         ledger.version = apply.version;

@@ -230,8 +230,8 @@ fn bug_in_act(case: &Case<'_>, act: &Act, grant: &Grant) -> Option<ClientBug> {
     // A store that holds both can apply the write and the release together, as a COMMIT does.
     // A write that only a recovery reveals does not say where it was applied.
     let resources = &case.context.header.resources;
-    let is_guarded =
-        act.is_guarded_by_lock || !resources.is_empty() && resources.iter().all(|it| it.with_lock);
+    let is_guarded = act.is_guarded_by_lock
+        || !resources.is_empty() && resources.iter().all(|resource| resource.with_lock);
     let released = holding.released.filter(|_| !is_guarded)?;
     let was_in_flight = act.applied.is_some_and(|applied| released < applied);
     (was_in_flight && !act.was_completed).then_some(ClientBug::ReleasedWithOpenWrite)

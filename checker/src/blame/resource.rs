@@ -58,10 +58,10 @@ fn newer_kept_an_earlier_token(case: &Case<'_>) -> bool {
 /// Returns `true` if the fence saw the newer grant's token before the older grant's request. Only then would
 /// increasing tokens have stopped that request.
 fn would_have_helped(fence: FenceMode, resource: ResourceId, newer: &Grant, case: &Case<'_>) -> bool {
-    let shown = newer.shown.iter().find(|shown| shown.resource == resource);
+    let accepted = newer.first_accepted.iter().find(|accepted| accepted.resource == resource);
     let raised = match fence.promise().tokens {
-        Compared::Writes => shown.and_then(|shown| shown.first_write),
-        Compared::ReadsAndWrites => shown.map(|shown| shown.first),
+        Compared::Writes => accepted.and_then(|accepted| accepted.first_write),
+        Compared::ReadsAndWrites => accepted.map(|accepted| accepted.first),
         Compared::Nothing => None,
     };
     let late = case.older.act.map(|act| act.took_effect());

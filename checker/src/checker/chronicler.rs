@@ -73,9 +73,9 @@ impl Chronicler {
         };
         self.active.extend(named.map_or(0..locks.len(), |lock| lock.0 as usize..lock.0 as usize + 1));
         self.active.retain(|&lock| {
-            locks
-                .get(lock)
-                .is_some_and(|it| !it.owners.current().is_empty() || !it.believers.current().is_empty())
+            locks.get(lock).is_some_and(|views| {
+                !views.owners.current().is_empty() || !views.believers.current().is_empty()
+            })
         });
     }
 
@@ -101,7 +101,8 @@ impl Chronicler {
     fn note_believers(&mut self, event: &Event, at: Moment) {
         let hold = |slot: Slot| self.checker.grants[slot].hold;
         let believers = self.active.iter().flat_map(|&lock| self.checker.locks[lock].believers.current());
-        let now: Vec<(Hold, WorkerId)> = believers.map(|it| (hold(it.slot), it.worker)).collect();
+        let now: Vec<(Hold, WorkerId)> =
+            believers.map(|believer| (hold(believer.slot), believer.worker)).collect();
         let how = match event {
             Event::Cease(cease) => BeliefEnd::Ceases(cease.reason),
             Event::Nemesis(_) => BeliefEnd::Dies,

@@ -282,7 +282,8 @@ impl Checker {
                 views.owners.violations.check_late_ok(grant);
             }
             // The heartbeats of a session are not recorded.
-            let is_unconfirmed = grant.executed.is_some_and(|it| it.executed.time_ns < sent_ns);
+            let is_unconfirmed =
+                grant.executed.is_some_and(|last_lease| last_lease.executed.time_ns < sent_ns);
             // A renewal of a grant that has already ended, or of another's, is a false acknowledgement, not a longer
             // lease.
             let is_false = is_concluded || grant.ended.is_some_and(|(ended, _)| ended.time_ns < sent_ns);
@@ -405,9 +406,12 @@ impl Checker {
         let Some(views) = lock.and_then(|lock| self.locks.get(lock.0 as usize)) else { return };
         for believer in views.believers.current() {
             let grant = &mut self.grants[believer.slot];
-            let Some(pending) = grant.renewals.iter().find(|it| it.given_up_ns.is_none()) else { continue };
+            let Some(pending) = grant.renewals.iter().find(|renewal| renewal.given_up_ns.is_none()) else {
+                continue;
+            };
             let sent_ns = pending.sent_ns;
-            let is_stalled = |it| Holder::of(&self.header, &self.faults, it).was_stalled(sent_ns, at.time_ns);
+            let is_stalled =
+                |worker| Holder::of(&self.header, &self.faults, worker).was_stalled(sent_ns, at.time_ns);
             // A server also refuses during a lock-delay, which begins only after the grant has ended.
             let is_refused = grant.owns() && views.waiting.is_refusing();
             // The row that a renewal waits for can be locked by a waiter, by another holder, or by a release.

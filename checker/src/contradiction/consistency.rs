@@ -17,6 +17,7 @@ use crate::history::{By, Entry, Event, F, Header, Lock, LockId, Op, Tenure, Toke
 pub(crate) struct Consistency {
     /// The first contradiction. Entries after it are ignored.
     found: Option<Contradiction>,
+    /// The time and place of the previous entry.
     last: Option<(u64, Place)>,
     locks: Vec<LockConfig>,
     invocations: Invocations,
@@ -58,6 +59,7 @@ impl Consistency {
     }
 
     /// Validates the next entry. Returns `false` if this or an earlier entry revealed a contradiction.
+    ///
     /// `debits` is the list in its record or write, if it has one.
     pub(crate) fn push(&mut self, entry: &Entry, debits: ListId, line: Option<u64>) -> bool {
         if self.found.is_some() {
@@ -105,7 +107,7 @@ impl Consistency {
                 if config.service { self.holds.revive(tenure, here) } else { Ok(()) }
             }
             Event::End(end) => {
-                self.cause(end.by, here);
+                self.record_cause(end.by, here);
                 if self.config(end.lock).service { self.holds.end(end) } else { Ok(()) }
             }
             Event::Authority(authority) => {
@@ -166,13 +168,13 @@ impl Consistency {
 
     /// Runs the checks common to grants, renewals and revivals.
     fn check_tenure(&mut self, tenure: &Tenure, here: Place) -> Result<LockConfig, Found> {
-        self.cause(tenure.by, here);
+        self.record_cause(tenure.by, here);
         check_ttl(tenure.ttl_ns)?;
         Ok(self.config(tenure.lock))
     }
 
     /// Records that an operation took effect at the service, so that a later invocation of it is rejected.
-    fn cause(&mut self, by: By, here: Place) {
+    fn record_cause(&mut self, by: By, here: Place) {
         if let Some(op) = by.op {
             self.invocations.record_effect(op, here);
         }

@@ -10,6 +10,7 @@ use crate::history::{Authority, End, EndCause, Hold, LockId, NodeId, Tenure};
 #[derive(Clone, Debug)]
 struct Granted {
     lock: LockId,
+    /// The first entry that names the grant.
     first: Place,
     token: Token,
     servers: Vec<AtServer>,
@@ -140,6 +141,8 @@ impl Holds {
         Ok(granted)
     }
 
+    /// Queues `hold` for eviction if it no longer owns the lock. If the queue overflows, evicts its oldest grant,
+    /// unless that has regained ownership.
     fn close_if_over(&mut self, hold: Hold) {
         let Some(granted) = self.known.get_mut(&hold) else { return };
         if granted.is_owned() || std::mem::replace(&mut granted.is_queued, true) {

@@ -26,6 +26,7 @@ pub(super) struct Invocations {
     completed: RetentionQueue<OpId>,
     /// The first effect of each operation that has no invocation yet.
     effects: FxHashMap<OpId, Place>,
+    /// The keys of `effects`, oldest first, which bounds its size.
     effects_seen: RetentionQueue<OpId>,
 }
 

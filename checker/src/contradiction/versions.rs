@@ -15,6 +15,7 @@ pub(super) struct Versions(Vec<Option<Version>>);
 #[derive(Clone, Copy, Debug)]
 struct Version {
     number: u64,
+    /// The entry that established the version or its value.
     since: Place,
     /// The operation that wrote this version, or `None` after a recovery.
     by: Option<OpId>,
@@ -45,16 +46,15 @@ impl Versions {
         };
         let (resource, now) = (apply.resource, apply.version);
         if let Some(before) = *current {
-            let is_another = before.by != Some(apply.op) && (value.is_none() || before.value != value);
-            let conflict = if now < before.number {
-                Conflict::VersionGoesBack { resource, before: before.number, now }
-            } else if now == before.number && is_another {
-                Conflict::TwoValues { resource, version: now }
-            } else {
-                *current = Some(Version { number: now, since: here, by: Some(apply.op), value });
-                return Ok(());
-            };
-            return Err((conflict, Some(before.since)));
+            if now < before.number {
+                let conflict = Conflict::VersionGoesBack { resource, before: before.number, now };
+                return Err((conflict, Some(before.since)));
+            }
+            // A repeated record of the same operation or the same value is no contradiction.
+            let is_repeat = before.by == Some(apply.op) || (value.is_some() && before.value == value);
+            if now == before.number && !is_repeat {
+                return Err((Conflict::TwoValues { resource, version: now }, Some(before.since)));
+            }
         }
         *current = Some(Version { number: now, since: here, by: Some(apply.op), value });
         Ok(())

@@ -10,6 +10,8 @@ use crate::history::{FenceMode, ResourceId};
 
 impl Data {
     /// Stores a provisional finding if a write booked a debit whose invoice already has one in the ledger.
+    ///
+    /// A later write can remove either debit, so only `count_doubled` decides, from the final ledger.
     pub(super) fn find_doubled_by_write(
         &mut self,
         fate: usize,
@@ -57,7 +59,8 @@ impl Data {
         ));
     }
 
-    /// Reports all but the first of the debits that writes left in the final ledger for one invoice.
+    /// Reports all but the first of the debits that writes left in the final ledger for one invoice. `last` is the
+    /// index of the invoice's newest debit.
     pub(super) fn count_doubled(
         &mut self,
         last: usize,
@@ -65,8 +68,7 @@ impl Data {
         blame: &dyn AssignBlame,
         findings: &mut Findings,
     ) {
-        let is_first_of = |fate: &Fate| fate.previous.is_none();
-        if is_first_of(&self.fates[last]) {
+        if self.fates[last].previous.is_none() {
             return;
         }
         let mut booked: Vec<&Fate> = self

@@ -19,23 +19,27 @@ pub(super) struct Fate {
     pub(super) previous: Option<usize>,
     /// The last worker to request the debit.
     pub(super) invoked_by: Option<WorkerId>,
+    /// The number of invocations that carry the debit.
     pub(super) invoked: u32,
+    /// The number of those that definitely failed.
     pub(super) failed: u32,
     /// The moment at which an acknowledgement or read first proved that the debit was applied.
     pub(super) certain: Option<Moment>,
     /// Whether the worker received an acknowledgement.
     pub(super) is_confirmed: bool,
     pub(super) was_read: bool,
+    /// Whether the debit is in the ledger now.
     pub(super) is_present: bool,
+    /// Whether a charge booked the debit, as opposed to a write.
     pub(super) is_charge: bool,
     /// The request that last added the debit to the ledger.
     pub(super) act: Option<Act>,
     /// The request that first added the debit, if another one has restored it since.
     pub(super) original: Option<Box<Act>>,
     /// The provisional finding for the debit's latest removal from the ledger.
-    pub(super) wiped: Option<Box<Finding>>,
-    /// The version that the write in `wiped` created, if that is known.
-    pub(super) wiped_in: Option<u64>,
+    pub(super) removal: Option<Box<Finding>>,
+    /// The version that the write in `removal` created, if that is known.
+    pub(super) removed_in: Option<u64>,
     /// The provisional finding for adding the debit when its invoice was already charged.
     pub(super) doubled: Option<Box<Finding>>,
 }
@@ -49,7 +53,8 @@ impl Fate {
 
     /// Returns the debit's final state, assuming that the history ends now.
     pub(super) fn end(&self) -> DebitEnd {
-        match (self.is_present, self.failed < self.invoked) {
+        let may_have_succeeded = self.failed < self.invoked;
+        match (self.is_present, may_have_succeeded) {
             (true, true) => DebitEnd::Booked,
             (true, false) => DebitEnd::Phantom,
             (false, true) if self.certain.is_some() => DebitEnd::Lost,
@@ -59,7 +64,7 @@ impl Fate {
     }
 }
 
-/// The state of all debits, in order of first appearance.
+/// The state of all debits, in order of first appearance. A `fate: usize` is an index in that order.
 #[derive(Debug, Default)]
 pub(super) struct Fates {
     #[allow(clippy::vec_box, reason = "growing a long vector of large items briefly triples its memory")]
@@ -91,8 +96,8 @@ impl Fates {
             is_charge: false,
             act: None,
             original: None,
-            wiped: None,
-            wiped_in: None,
+            removal: None,
+            removed_in: None,
             doubled: None,
         }));
         fate

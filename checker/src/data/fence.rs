@@ -14,6 +14,7 @@ pub(crate) struct Fence {
     pub(crate) is_broken: bool,
     /// The highest accepted token, which the resource must remember while it is running.
     highest_accepted: Option<u64>,
+    /// The idempotency keys that the resource must remember.
     keys: FxHashSet<u64>,
     /// The highest token of an acknowledged request, which the resource must remember across crashes.
     highest_acknowledged: Option<u64>,
@@ -27,7 +28,7 @@ struct Unconfirmed {
     token: Option<u64>,
     key: Option<u64>,
     /// Whether the resource has crashed since accepting the request.
-    is_gone: bool,
+    precedes_crash: bool,
 }
 
 impl Fence {
@@ -58,8 +59,9 @@ impl Fence {
         let Some(place) = self.unconfirmed.iter().position(|request| request.op == op) else { return };
         let request = self.unconfirmed.swap_remove(place);
         self.highest_acknowledged = self.highest_acknowledged.max(request.token);
-        let has_bar = self.promise.has_bar();
-        self.is_broken |= request.is_gone && has_bar && self.highest_accepted < request.token;
+        let remembers_tokens = self.promise.has_bar();
+        // A crash may lose the token of an unacknowledged request, but not if the response arrives after all.
+        self.is_broken |= request.precedes_crash && remembers_tokens && self.highest_accepted < request.token;
     }
 
     /// Returns `true` if the resource accepts changes only from the lock's holder.
@@ -75,7 +77,7 @@ impl Fence {
         let is_remembered = promise.compares_tokens(is_read) || (promise.keys && !is_read);
         if is_remembered {
             let (token, key) = (apply.token, apply.idempotency_key);
-            self.unconfirmed.push(Unconfirmed { op: apply.op, token, key, is_gone: false });
+            self.unconfirmed.push(Unconfirmed { op: apply.op, token, key, precedes_crash: false });
         }
         let mut is_forbidden = promise.owner && !is_read && is_stale;
         if promise.compares_tokens(is_read) {
@@ -102,7 +104,7 @@ impl Fence {
         self.is_broken |= self.promise.has_bar() && recover.bar < self.highest_acknowledged;
         self.highest_accepted = recover.bar.max(self.highest_acknowledged);
         for request in &mut self.unconfirmed {
-            request.is_gone = true;
+            request.precedes_crash = true;
             if let Some(key) = request.key {
                 self.keys.remove(&key);
             }

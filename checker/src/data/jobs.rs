@@ -4,6 +4,7 @@
 
 use rustc_hash::FxHashMap;
 
+use super::debit_of;
 use crate::analysis::Counts;
 use crate::history::debit_lists::{DebitLists, IndexedList, ListId};
 use crate::history::{DebitId, Event, F, JobId, Op, OpId, RefuseReason, Value};
@@ -71,6 +72,7 @@ impl Jobs {
                     self.newly_unknown.push(debit);
                 }
             }
+            // The resource knows the key, so an earlier request has done the job.
             Event::Refuse(refuse) if refuse.reason == RefuseReason::DuplicateKey => {
                 if let Some(&request) = self.open.get(&refuse.op) {
                     self.finish(request.job);
@@ -100,11 +102,7 @@ impl Jobs {
     }
 
     fn invoke(&mut self, op: &Op) {
-        let debit = match &op.value {
-            Some(Value::Write(write)) => Some(write.debit),
-            Some(Value::Charge(charge)) => Some(charge.debit),
-            _ => None,
-        };
+        let debit = op.value.as_ref().and_then(debit_of);
         let Some(job) = op.job.or(debit.map(|debit| debit.invoice)) else { return };
         self.jobs.entry(job).or_default();
         let request = Request { job, debit: debit.map(|debit| debit.id) };
@@ -124,6 +122,8 @@ impl Jobs {
                 self.finish(charged.invoice);
             }
             (F::Read, Some(Value::Record(_))) if !self.unknown.is_empty() => {
+                // A scan of the whole ledger at each read would be quadratic. A match is new only if the debit is
+                // new to the ledger, or newly indeterminate.
                 let mut candidates = self.searched.change_to(debits, lists).added;
                 candidates.append(&mut self.newly_unknown);
                 for debit in candidates {
@@ -142,6 +142,7 @@ impl Jobs {
         self.change(job, |job| job.is_finished = true);
     }
 
+    /// Changes a job, and keeps the tally in step with it.
     fn change(&mut self, job: JobId, change: impl FnOnce(&mut Job)) {
         let job = self.jobs.entry(job).or_default();
         self.counts.forget(*job);

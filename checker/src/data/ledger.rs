@@ -13,6 +13,7 @@ use crate::finding::{Finding, FindingKind};
 use crate::history::debit_lists::{DebitLists, Difference, IndexedList, ListId};
 use crate::history::{Debit, DebitId, Resource, ResourceId};
 
+/// The reconstructed state of one resource.
 #[derive(Debug)]
 pub(super) struct Ledger {
     pub(super) fence: Fence,
@@ -24,10 +25,11 @@ pub(super) struct Ledger {
     pub(super) recovered: Option<Moment>,
     /// Debits that were present but omitted from the latest read that covered them. Cleared when the ledger
     /// changes.
-    pub(super) denied: FxHashMap<DebitId, Finding>,
+    pub(super) hidden_debits: FxHashMap<DebitId, Finding>,
     pub(super) version: u64,
     /// The request that committed each version.
     pub(super) versions: BTreeMap<u64, Box<Commit>>,
+    /// The balance before the first debit.
     pub(super) initial: i128,
     pub(super) balance: i128,
     /// The sum of the amounts of `debits`.
@@ -37,10 +39,13 @@ pub(super) struct Ledger {
     pub(super) seen: ListId,
     /// The request that made the balance disagree with the debits, or `None` if the resource did.
     culprit: Option<Act>,
+    /// Whether the balance differs from `initial` less `booked`.
     is_wrong: bool,
+    /// The moment of the last write or recovery.
     changed: Option<Moment>,
 }
 
+/// The write or charge that created a version.
 #[derive(Debug)]
 pub(super) struct Commit {
     pub(super) debit: DebitId,
@@ -54,7 +59,7 @@ impl Ledger {
             was_invoked: false,
             is_recorded: false,
             recovered: None,
-            denied: FxHashMap::default(),
+            hidden_debits: FxHashMap::default(),
             version: 0,
             versions: BTreeMap::new(),
             initial: resource.balance.into(),
@@ -84,7 +89,7 @@ impl Ledger {
 }
 
 impl Data {
-    /// Replaces the whole record after a write or recovery, marking the debits it omits as wiped.
+    /// Replaces the whole record after a write or recovery, with a provisional finding for each debit that it omits.
     pub(super) fn replace(
         &mut self,
         resource: ResourceId,
@@ -100,11 +105,13 @@ impl Data {
             let Some(fate) = self.fates.find_mut(id) else { continue };
             let (resource, acts) = ((resource, ledger.fence.mode), (fate.act.as_ref(), by));
             // A recovery may undo only the write that restored the debit, which leaves an earlier write to blame.
-            let versions = fate.wiped_in.zip(fate.act.and_then(|act| act.version));
-            if !versions.is_some_and(|(wiped, restored)| (wiped..restored).contains(&ledger.version)) {
-                fate.wiped =
+            let versions = fate.removed_in.zip(fate.act.and_then(|act| act.version));
+            let undoes_restoration = versions
+                .is_some_and(|(removed_in, restored_in)| (removed_in..restored_in).contains(&ledger.version));
+            if !undoes_restoration {
+                fate.removal =
                     Some(Box::new(blame.finding(FindingKind::LostDebit, at, resource, Some(id), acts)));
-                fate.wiped_in = by.and_then(|act| act.version);
+                fate.removed_in = by.and_then(|act| act.version);
             }
             fate.is_present = false;
         }
@@ -114,12 +121,12 @@ impl Data {
             let fate = self.fates.track(unknown, resource);
             let fate = &mut self.fates[fate];
             // A write that restores a removed debit becomes responsible for it.
-            let is_back = !fate.is_present && fate.wiped.is_some();
+            let is_restored = !fate.is_present && fate.removal.is_some();
             fate.is_present = true;
-            if is_back && fate.original.is_none() {
+            if is_restored && fate.original.is_none() {
                 fate.original = fate.act.map(Box::new);
             }
-            if fate.act.is_none() || is_back {
+            if fate.act.is_none() || is_restored {
                 fate.act = by.copied();
             }
         }
@@ -135,19 +142,20 @@ impl Data {
     /// Reports ledgers whose balance does not match their debits.
     pub(super) fn find_wrong_sums(&mut self, end: Moment, blame: &dyn AssignBlame, findings: &mut Findings) {
         for (position, ledger) in (0..).zip(&self.ledgers) {
-            let is_known = |&id: &DebitId| self.fates.find(id).is_some_and(|fate| fate.invoked > 0);
+            // A debit that was never invoked has no known amount, and is already reported as a phantom.
+            let was_invoked = |&id: &DebitId| self.fates.find(id).is_some_and(|fate| fate.invoked > 0);
             if !ledger.is_recorded
                 || !ledger.is_wrong
-                || !self.lists.to_vec(ledger.debits.id()).iter().all(is_known)
+                || !self.lists.to_vec(ledger.debits.id()).iter().all(was_invoked)
             {
                 continue;
             }
             self.anomalies.phantom += 1;
-            let made = ledger.changed.unwrap_or(end);
+            let changed = ledger.changed.unwrap_or(end);
             let resource = (ResourceId(position), ledger.fence.mode);
             findings.add(blame.finding(
                 FindingKind::SumMismatch,
-                made,
+                changed,
                 resource,
                 None,
                 (ledger.culprit.as_ref(), None),

@@ -14,12 +14,14 @@ use crate::history::{CheckDepth, F, OpId, Value, WorkerId};
 pub(crate) struct Act {
     pub(crate) op: OpId,
     pub(crate) worker: WorkerId,
+    /// The grant under which the request was sent, if any.
     pub(crate) slot: Option<Slot>,
     pub(crate) token: Option<u64>,
     pub(crate) invoked: Moment,
     pub(crate) applied: Option<Moment>,
-    /// The version that the request was computed from. `version` is the one it produced.
+    /// The version that the request was computed from.
     pub(crate) base_version: Option<u64>,
+    /// The version that the request produced.
     pub(crate) version: Option<u64>,
     /// The state of the grant when the request took effect.
     pub(crate) tenure: Option<grants::GrantSnapshot>,
@@ -59,6 +61,7 @@ pub(crate) enum Basis {
     ReadBeforeLock,
     /// A read that returned an older version than the resource had.
     ReadOfThePast,
+    /// No read: the request names no version, and the worker has not read the resource under the lock.
     Nothing,
 }
 
@@ -111,17 +114,20 @@ pub(crate) fn base_version(value: &Value) -> Option<u64> {
     }
 }
 
+/// Decides whether `worker` could rightly invoke a request at `at`. Rules 7 and 8 of `docs/contract.md` use the result.
 fn entitlement(f: F, worker: WorkerId, at: Moment, grant: &Grant, holder: Holder<'_>) -> Entitlement {
     // The history may simply omit the worker's acquire, so assume that it was entitled.
     let Some(holding) = grant.holding(worker) else { return Entitlement::InTime };
     if holding.released.is_some() {
         return Entitlement::Bug(ClientBug::ActedAfterRelease);
     }
+    // Only a check since the last read can be the one that is due before this request.
     let checked = holding.last_check.filter(|check| holding.last_read.is_none_or(|read| check.at > read));
     let was_paused_after_check = checked
         .is_some_and(|check| holder.faults.was_paused_within(holder.node, check.at.time_ns, at.time_ns));
     match holding.learnt {
-        // On resuming, a background task can hear of the loss just before the request that had already been checked is sent.
+        // On resuming, a background task can learn of the loss just before the request that had already been checked
+        // is sent.
         Some((learnt, LossSignal::Notified)) if was_paused_after_check && learnt.time_ns == at.time_ns => {}
         Some((_, LossSignal::FailedCheck)) if f != F::Read => {
             return Entitlement::Bug(ClientBug::IgnoredCheck);
@@ -139,7 +145,8 @@ fn entitlement(f: F, worker: WorkerId, at: Moment, grant: &Grant, holder: Holder
     let overrun = excuse::Overrun { grant, then, holding, holder, from_ns: deadline_ns, to_ns: at.time_ns };
     let Some(check) = checked else {
         let excuse = (holder.check == CheckDepth::Timer).then(|| overrun.of_timer()).flatten();
-        // The margin between a timer's deadline and the end of the lease is there to absorb this.
+        // A timer that starts with the response is late by one round trip, which is no bug while the service's lease
+        // still runs.
         let is_within_margin = overrun.is_round_trip_of_timer()
             && grant.promised.is_some_and(|lease| at.time_ns < lease.until_ns);
         let unexcused =

@@ -43,6 +43,7 @@ impl Overrun<'_> {
         self.is_accounted_for(&[]).then_some(Assumption::BoundedPause)
     }
 
+    /// Returns `true` if the holder's pauses and `flights` since the start of the lease add up to the overrun.
     fn is_accounted_for(&self, flights: &[Interval]) -> bool {
         let Holder { node, faults, .. } = self.holder;
         faults.stalled_ns(node, self.since_ns(), self.to_ns, flights) >= self.length_ns()
@@ -63,8 +64,9 @@ impl Overrun<'_> {
         let Overrun { grant, holder, .. } = *self;
         let Holder { node, faults, .. } = holder;
         let (since_ns, sent_ns) = (self.since_ns(), grant.renewals.first()?.sent_ns);
-        let late_ns = sent_ns.checked_sub(since_ns.saturating_add(holder.renew_every_ns?))?;
-        let due_ns = self.from_ns.saturating_add(late_ns).min(self.to_ns);
+        let postponed_ns = sent_ns.checked_sub(since_ns.saturating_add(holder.renew_every_ns?))?;
+        // The timer is due that much after the deadline. Only a pause excuses any time beyond that.
+        let due_ns = self.from_ns.saturating_add(postponed_ns).min(self.to_ns);
         let overdue_ns = self.to_ns - due_ns;
         if self.then.deadline_ns != Some(self.from_ns)
             || faults.stalled_ns(node, due_ns, self.to_ns, &[]) < overdue_ns
@@ -72,8 +74,8 @@ impl Overrun<'_> {
             return None;
         }
         let response = Interval { from_ns: since_ns, to_ns: grant.extended_at_ns };
-        let [paused_ns, stalled_ns] = [&[][..], &[response]]
-            .map(|waits| faults.stalled_ns(node, since_ns, sent_ns, waits) + overdue_ns);
+        let paused_ns = faults.stalled_ns(node, since_ns, sent_ns, &[]) + overdue_ns;
+        let stalled_ns = faults.stalled_ns(node, since_ns, sent_ns, &[response]) + overdue_ns;
         if stalled_ns < self.length_ns() {
             None
         } else if paused_ns < self.length_ns()
@@ -110,6 +112,7 @@ impl Overrun<'_> {
         self.holder.renew_every_ns.and_then(|_| self.by_late_timer())
     }
 
+    /// Excuses a holder whose pauses cover the overrun, if one of them spans its start.
     fn by_pause_at_the_deadline(&self) -> Option<Assumption> {
         let Holder { node, faults, .. } = self.holder;
         self.by_pause().filter(|_| faults.was_paused_at(node, self.from_ns))
@@ -119,20 +122,24 @@ impl Overrun<'_> {
     pub(crate) fn by_lost_renewal(&self) -> Option<Assumption> {
         let every_ns = self.holder.renew_every_ns.filter(|&every_ns| every_ns > 0)?;
         let lease_ns = self.grant.lease_ns;
+        // The deadline that the holder would have had if the disrupted requests had succeeded.
         let mut covered_ns = self.then.deadline_ns?;
-        let is_enough = self.disrupted_requests(every_ns).any(|request| {
-            if request.from_ns < covered_ns {
-                covered_ns = covered_ns.max(request.from_ns.saturating_add(lease_ns));
-                // Waiting for a response postpones the next renewal, possibly beyond the lease.
-                if every_ns < lease_ns {
-                    let period_ns = every_ns.saturating_add(every_ns / TIMER_SLACK_DIVISOR);
-                    covered_ns = covered_ns.max(request.to_ns.saturating_add(period_ns));
-                }
-                return self.to_ns <= covered_ns;
+        for request in self.disrupted_requests(every_ns) {
+            // A request sent after that deadline could not have saved the lease.
+            if covered_ns <= request.from_ns {
+                continue;
             }
-            false
-        });
-        is_enough.then_some(Assumption::BoundedDelay)
+            covered_ns = covered_ns.max(request.from_ns.saturating_add(lease_ns));
+            // Waiting for a response postpones the next renewal, possibly beyond the lease.
+            if every_ns < lease_ns {
+                let period_ns = every_ns.saturating_add(every_ns / TIMER_SLACK_DIVISOR);
+                covered_ns = covered_ns.max(request.to_ns.saturating_add(period_ns));
+            }
+            if self.to_ns <= covered_ns {
+                return Some(Assumption::BoundedDelay);
+            }
+        }
+        None
     }
 
     /// Returns the holder's waits for the requests that a fault may have lost or delayed, oldest first.
@@ -164,8 +171,10 @@ impl Overrun<'_> {
     /// Returns `true` if a fault could have held up a renewal between the start of the lease and `until_ns`.
     fn were_renewals_disrupted(&self, until_ns: u64) -> bool {
         // A service can stay slow long after a fault, as a new primary does while it waits for a replica.
-        let next_ns = self.holder.renew_every_ns.filter(|every_ns| *every_ns < self.grant.lease_ns / 2);
-        let next_ns = next_ns.map(|every_ns| self.grant.extended_at_ns.saturating_add(every_ns));
+        // So any earlier fault counts if the last response came too late for even a frequent renewal to follow in time.
+        let short_period_ns =
+            self.holder.renew_every_ns.filter(|every_ns| *every_ns < self.grant.lease_ns / 2);
+        let next_ns = short_period_ns.map(|every_ns| self.grant.extended_at_ns.saturating_add(every_ns));
         let is_still_slow =
             next_ns.zip(self.grant.deadline_ns).is_some_and(|(next, deadline)| next > deadline);
         let from_ns = if is_still_slow { 0 } else { self.since_ns() };
@@ -189,16 +198,21 @@ impl Overrun<'_> {
         let Overrun { grant, holder, .. } = *self;
         holder.renew_every_ns.filter(|every_ns| (1..grant.lease_ns).contains(every_ns))?;
         let deadline_ns = self.then.deadline_ns.filter(|&deadline_ns| deadline_ns <= self.from_ns)?;
-        let late = grant.renewals.iter().find(|it| it.given_up_ns.is_none_or(|ns| deadline_ns <= ns));
+        let late_renewal =
+            grant.renewals.iter().find(|renewal| renewal.given_up_ns.is_none_or(|ns| deadline_ns <= ns));
         // Without the records of the renewals and of the service, nothing shows that the holder stopped trying.
-        if late.is_none() && !(grant.renewals.is_empty() && grant.servers.is_empty()) {
+        if late_renewal.is_none() && !(grant.renewals.is_empty() && grant.servers.is_empty()) {
             return None;
         }
-        let until_sent =
-            late.filter(|it| deadline_ns < it.sent_ns).map(|it| Overrun { to_ns: it.sent_ns, ..*self });
+        // If that renewal was only sent after the deadline, the time until then needs an excuse.
+        let sent_late = late_renewal.filter(|renewal| deadline_ns < renewal.sent_ns);
+        let until_sent = sent_late.map(|renewal| Overrun { to_ns: renewal.sent_ns, ..*self });
         let is_paused = holder.faults.was_paused_at(holder.node, deadline_ns);
         let is_disrupted = self.were_renewals_disrupted(deadline_ns)
-            || grant.renewals.iter().any(|it| it.sent_ns < deadline_ns && holder.faults.was_held(it.op));
+            || grant
+                .renewals
+                .iter()
+                .any(|renewal| renewal.sent_ns < deadline_ns && holder.faults.was_held(renewal.op));
         is_paused
             .then_some(Assumption::BoundedPause)
             .or_else(|| until_sent?.by_late_timer())
@@ -217,10 +231,8 @@ impl Overrun<'_> {
             || holder.was_service_disrupted(&grant.servers, recently_ns, wait.to_ns);
         let was_late =
             self.then.deadline_ns? <= wait.to_ns || (was_delayed && self.is_accounted_for(&[wait]));
-        (was_late
-            && !self.holding.has_written
-            && self.holding.checked_at.is_none_or(|at| self.to_ns <= at.time_ns))
-        .then_some(Assumption::BoundedDelay)
+        let has_checked = self.holding.checked_at.is_some_and(|at| at.time_ns < self.to_ns);
+        (was_late && !self.holding.has_written && !has_checked).then_some(Assumption::BoundedDelay)
     }
 
     /// Returns `true` if the holder spent the whole overrun paused, or waiting for its acquire or another response.
@@ -254,6 +266,9 @@ impl Overrun<'_> {
     }
 
     /// Returns the excuse for still believing when the overlap began, if any.
+    ///
+    /// The excuses depend on how the holder checks its lease. One that checks before each write may go on believing
+    /// until its next check, so it has the most. The first excuse that applies names the assumption.
     pub(crate) fn of_belief(&self, overlap_start: Moment) -> Option<Assumption> {
         let excuse = match self.holder.check {
             CheckDepth::None => self.by_pause_at_the_deadline().or_else(|| self.by_checked_flight()),

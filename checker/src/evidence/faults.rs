@@ -1,4 +1,6 @@
 //! A timeline of the faults injected into each node, link and clock.
+//!
+//! The blame rules query it to find out whether a fault accounts for a holder's lateness or a lease's early end.
 
 use rustc_hash::FxHashSet;
 
@@ -18,6 +20,7 @@ pub(crate) const OPEN: u64 = u64::MAX;
 /// The tolerated drift between healthy clocks, as a divisor: one part in a thousand.
 const DRIFT_DIVISOR: u64 = 1_000;
 
+/// The faults of one node, each kind in the order of their start.
 #[derive(Clone, Debug, Default)]
 struct Node {
     pauses: Vec<Interval>,
@@ -37,14 +40,17 @@ struct Node {
     clock: Vec<ClockChange>,
 }
 
+/// A step of a node's wall clock, or a change in the rate of its clocks.
 #[derive(Clone, Copy, Debug)]
 struct ClockChange {
     at_ns: u64,
+    /// The size of the step, which is negative if the clock was set back.
     by_ns: i64,
     /// The new rate, or `None` if it is unchanged.
     rate: Option<Rate>,
 }
 
+/// The rates at which a node's clocks gain on true time, in parts per million.
 #[derive(Clone, Copy, Debug, Default)]
 struct Rate {
     wall_ppm: i64,
@@ -74,6 +80,7 @@ enum ActiveFault {
 }
 
 impl Interval {
+    /// Returns `true` if the interval shares an instant with `from_ns..=to_ns`.
     fn touches(self, from_ns: u64, to_ns: u64) -> bool {
         self.from_ns <= to_ns && from_ns < self.to_ns
     }
@@ -149,7 +156,9 @@ impl Faults {
                 self.close(ActiveFault::Message(from, to, op));
                 match op {
                     Some(op) => self.change(from, |node| {
-                        if let Some((.., held)) = node.held.iter_mut().rfind(|it| (it.0, it.1) == (to, op)) {
+                        let message =
+                            node.held.iter_mut().rfind(|(peer, held_op, _)| (*peer, *held_op) == (to, op));
+                        if let Some((.., held)) = message {
                             held.to_ns = now_ns;
                         }
                     }),
@@ -172,6 +181,7 @@ impl Faults {
             }
             Nemesis::Disk { node, slower_by_ns, full, lies } => {
                 self.set_degradation(ActiveFault::Disk(node), slower_by_ns == 0 && !full && !lies);
+                // A disk that only lies about an fsync delays no response.
                 self.change(node, |node| set_open(&mut node.degraded_disk, slower_by_ns > 0 || full, now_ns));
             }
             Nemesis::FsyncFailed { node } => self.change(node, |node| {
@@ -319,16 +329,17 @@ impl Faults {
     /// Returns how many nanoseconds of the interval are covered by the node's pauses or by `others`.
     pub(crate) fn stalled_ns(&self, node: NodeId, from_ns: u64, to_ns: u64, others: &[Interval]) -> u64 {
         let pauses = self.node(node).map_or(&[][..], |node| &node.pauses);
-        let mut all: Vec<(u64, u64)> = pauses
+        let mut clipped: Vec<(u64, u64)> = pauses
             .iter()
             .chain(others)
             .map(|interval| (interval.from_ns.max(from_ns), interval.to_ns.min(to_ns)))
             .collect();
-        all.sort_unstable();
-        let (mut sum_ns, mut done_ns) = (0, from_ns);
-        for (from_ns, to_ns) in all {
-            sum_ns += to_ns.saturating_sub(from_ns.max(done_ns));
-            done_ns = done_ns.max(to_ns);
+        clipped.sort_unstable();
+        // The intervals can overlap, and shared time counts once.
+        let (mut sum_ns, mut counted_until_ns) = (0, from_ns);
+        for (from_ns, to_ns) in clipped {
+            sum_ns += to_ns.saturating_sub(from_ns.max(counted_until_ns));
+            counted_until_ns = counted_until_ns.max(to_ns);
         }
         sum_ns
     }
@@ -337,9 +348,7 @@ impl Faults {
     /// drift.
     pub(crate) fn fell_behind(&self, node: NodeId, by_ns: u64, from_ns: u64, to_ns: u64) -> bool {
         let (wall_ns, monotonic_ns) = self.gained_ns(node, from_ns, to_ns);
-        let behind_ns = -wall_ns.min(monotonic_ns);
-        let slack_ns = to_ns.saturating_sub(from_ns) / DRIFT_DIVISOR;
-        behind_ns > 0 && behind_ns + i128::from(slack_ns) >= i128::from(by_ns)
+        is_off_by(-wall_ns.min(monotonic_ns), by_ns, from_ns, to_ns)
     }
 
     /// Returns `true` if a fault made either clock of `node` gain during the interval.
@@ -351,17 +360,14 @@ impl Faults {
     /// for drift.
     pub(crate) fn ran_ahead_by(&self, node: NodeId, by_ns: u64, from_ns: u64, to_ns: u64) -> bool {
         let (wall_ns, monotonic_ns) = self.gained_ns(node, from_ns, to_ns);
-        let ahead_ns = wall_ns.max(monotonic_ns);
-        let slack_ns = to_ns.saturating_sub(from_ns) / DRIFT_DIVISOR;
-        ahead_ns > 0 && ahead_ns + i128::from(slack_ns) >= i128::from(by_ns)
+        is_off_by(wall_ns.max(monotonic_ns), by_ns, from_ns, to_ns)
     }
 
     /// Returns `true` if a fault made the monotonic clock of `node` gain at least `by_ns` during the interval,
     /// allowing for drift.
     pub(crate) fn ran_fast(&self, node: NodeId, by_ns: u64, from_ns: u64, to_ns: u64) -> bool {
-        let (_, ahead_ns) = self.gained_ns(node, from_ns, to_ns);
-        let slack_ns = to_ns.saturating_sub(from_ns) / DRIFT_DIVISOR;
-        ahead_ns > 0 && ahead_ns + i128::from(slack_ns) >= i128::from(by_ns)
+        let (_, monotonic_ns) = self.gained_ns(node, from_ns, to_ns);
+        is_off_by(monotonic_ns, by_ns, from_ns, to_ns)
     }
 
     /// Returns the nanoseconds that faults made the `(wall, monotonic)` clocks gain on true time.
@@ -369,7 +375,7 @@ impl Faults {
         let Some(node) = self.node(node) else { return (0, 0) };
         let (mut wall, mut monotonic) = (0, 0);
         let (mut rate, mut since_ns) = (Rate::default(), from_ns);
-        let mut run = |rate: Rate, until_ns: u64, since_ns: &mut u64| {
+        let mut accumulate = |rate: Rate, until_ns: u64, since_ns: &mut u64| {
             let ran_ns = i128::from(until_ns.saturating_sub(*since_ns));
             wall += ran_ns * i128::from(rate.wall_ppm) / 1_000_000;
             monotonic += ran_ns * i128::from(rate.monotonic_ppm) / 1_000_000;
@@ -377,13 +383,14 @@ impl Faults {
         };
         let mut stepped = 0;
         for change in node.clock.iter().take_while(|change| change.at_ns <= to_ns) {
-            run(rate, change.at_ns, &mut since_ns);
+            accumulate(rate, change.at_ns, &mut since_ns);
             if change.at_ns > from_ns {
                 stepped += i128::from(change.by_ns);
             }
             rate = change.rate.unwrap_or(rate);
         }
-        run(rate, to_ns, &mut since_ns);
+        accumulate(rate, to_ns, &mut since_ns);
+        // A step moves only the wall clock.
         (wall + stepped, monotonic)
     }
 
@@ -408,6 +415,13 @@ impl Faults {
     pub(crate) fn is_healthy_since(&self, since_ns: u64) -> bool {
         self.open.is_empty() && self.last.is_none_or(|last| last.time_ns < since_ns)
     }
+}
+
+/// Returns `true` if the error that faults gave a clock is positive, and reaches `by_ns` together with the drift
+/// that a healthy clock may have during the interval.
+fn is_off_by(error_ns: i128, by_ns: u64, from_ns: u64, to_ns: u64) -> bool {
+    let drift_ns = to_ns.saturating_sub(from_ns) / DRIFT_DIVISOR;
+    error_ns > 0 && error_ns + i128::from(drift_ns) >= i128::from(by_ns)
 }
 
 fn begin(intervals: &mut Vec<Interval>, now_ns: u64) {

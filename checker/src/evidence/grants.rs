@@ -103,9 +103,11 @@ pub(crate) struct Grant {
     /// The time of its latest failed renewal, if a server that was unavailable but could be reached refused that.
     pub(crate) refused_ns: Option<u64>,
     /// The first requests that each resource accepted under this grant.
-    pub(crate) shown: Vec<FirstAccepted>,
+    pub(crate) first_accepted: Vec<FirstAccepted>,
 
+    /// Times belief without ownership.
     pub(crate) stale_belief: Meter,
+    /// Times ownership without belief.
     pub(crate) ghost_owner: Meter,
     pub(crate) open_operations: u32,
     pub(crate) debits: u32,
@@ -176,6 +178,7 @@ pub(crate) struct CoOwner {
 pub(crate) struct Renewal {
     pub(crate) op: OpId,
     pub(crate) sent_ns: u64,
+    /// The time at which the worker stopped waiting for the response, or `None` if it still waits.
     pub(crate) given_up_ns: Option<u64>,
 }
 
@@ -200,8 +203,8 @@ impl GrantSnapshot {
 impl Grant {
     /// Returns the grant's sort key in true grant order.
     pub(crate) fn rank(&self) -> u64 {
-        let told = self.concluded.map(|concluded| concluded.at);
-        self.granted.or(self.first_owned).or(told).unwrap_or(self.first_seen).index
+        let concluded = self.concluded.map(|conclusion| conclusion.at);
+        self.granted.or(self.first_owned).or(concluded).unwrap_or(self.first_seen).index
     }
 
     /// Returns `true` if the grant currently owns the lock.
@@ -277,6 +280,7 @@ impl Grant {
         let now = self.snapshot(worker);
         match then {
             None => now,
+            // After a revival, the current state describes another tenure.
             Some(then) if then.revivals != self.revivals => then,
             Some(then) => GrantSnapshot {
                 stop_by_ns: then.stop_by_ns,
@@ -289,7 +293,7 @@ impl Grant {
 
     /// Returns `true` if a worker considered the lock granted before any server had granted it.
     pub(crate) fn was_concluded_too_early(&self) -> bool {
-        self.concluded.is_some_and(|it| self.first_owned.is_none_or(|first| it.at < first))
+        self.concluded.is_some_and(|conclusion| self.first_owned.is_none_or(|first| conclusion.at < first))
     }
 
     /// Starts a new tenure after a revival, or after the same hold is granted again.
@@ -338,11 +342,11 @@ impl Grant {
     /// Records that `resource` accepted a request under this grant.
     pub(crate) fn record_accepted(&mut self, resource: ResourceId, is_write: bool, at: Moment) {
         let first_write = is_write.then_some(at);
-        match self.shown.iter_mut().find(|shown| shown.resource == resource) {
-            Some(shown) => shown.first_write = shown.first_write.or(first_write),
+        match self.first_accepted.iter_mut().find(|accepted| accepted.resource == resource) {
+            Some(accepted) => accepted.first_write = accepted.first_write.or(first_write),
             None => {
-                self.shown.reserve_exact(1);
-                self.shown.push(FirstAccepted { resource, first: at, first_write });
+                self.first_accepted.reserve_exact(1);
+                self.first_accepted.push(FirstAccepted { resource, first: at, first_write });
             }
         }
     }

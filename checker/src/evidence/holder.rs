@@ -38,8 +38,10 @@ impl<'a> Holder<'a> {
     /// known `servers`, every node that is neither a client nor a resource may be part of the service.
     pub(crate) fn was_service_disrupted(&self, servers: &[NodeId], from_ns: u64, to_ns: u64) -> bool {
         let Header { nodes, resources, .. } = self.header;
-        let is_resource =
-            |node: NodeId| resources.iter().any(|it| nodes.get(node.0 as usize) == Some(&it.name));
+        // The header links a resource to its node only by name.
+        let is_resource = |node: NodeId| {
+            resources.iter().any(|resource| nodes.get(node.0 as usize) == Some(&resource.name))
+        };
         let is_server = |node| servers.contains(&node) || !(self.is_client(node) || is_resource(node));
         self.faults.was_service_disrupted(self.node, is_server, from_ns, to_ns)
     }

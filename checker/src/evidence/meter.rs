@@ -6,6 +6,7 @@
 /// A timer for one intermittent condition.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Meter {
+    /// The time since which the condition has held, or `None` if it does not hold.
     since_ns: Option<u64>,
     /// The last interval, kept so that it can be merged with one that starts at the instant it ended.
     last: Option<(u64, u64)>,
@@ -49,9 +50,13 @@ pub(crate) struct IntervalStats {
     pub(crate) total_ns: u64,
     pub(crate) longest_ns: u64,
     pub(crate) longest_from_ns: Option<u64>,
+    /// The start of the first interval.
     pub(crate) from_ns: Option<u64>,
+    /// The end of the last interval.
     pub(crate) to_ns: Option<u64>,
+    /// The tolerance so far.
     floor_ns: u64,
+    /// The lengths of the intervals that exceed `floor_ns`.
     long_ns: Vec<u64>,
 }
 

@@ -43,13 +43,16 @@ impl Reads {
         version: Option<u64>,
     ) -> (Basis, Option<Moment>) {
         let Some(read) = self.last.get(&(worker, resource)) else {
+            // A base version implies a read, even if the history omits it.
             return (if version.is_some() { Basis::Read } else { Basis::Nothing }, None);
         };
         let is_match = version.is_none() || read.version.is_none() || read.version == version;
         let was_before = believed_from.is_some_and(|believed| read.invoked < believed);
         let invoked = Some(read.invoked);
         match version {
+            // The request is based on another read than the last one.
             _ if !is_match => (Basis::Read, None),
+            // A request that names no version need not have used a read from before the lock.
             None if was_before => (Basis::Nothing, None),
             Some(_) if was_before || read.is_from_snapshot => (Basis::ReadBeforeLock, invoked),
             _ if read.is_past => (Basis::ReadOfThePast, invoked),

@@ -57,6 +57,7 @@ fn lists_of(header: &Header) -> Option<DebitLists> {
 
 /// Returns the next entry with its debits abbreviated, or `None` if it is to be written unchanged.
 fn abbreviated(entry: &Entry, lists: &mut DebitLists) -> Option<Entry> {
+    // Abbreviate first: a list may refer only to earlier writes, not to its own.
     let debits = lists.abbreviate(compact::debits_of(&entry.event)?);
     lists.observe(&entry.event);
     let (debits, mut entry) = (debits?, entry.clone());
@@ -106,6 +107,7 @@ pub fn analyse(from: impl BufRead) -> Result<Analysis, HistoryError> {
 pub struct Reader<R> {
     lines: Lines<R>,
     limits: Limits,
+    /// The time and index of the previous entry.
     last: Option<(u64, u64)>,
     is_over: bool,
     lists: Option<DebitLists>,
@@ -156,14 +158,14 @@ impl<R: BufRead> Reader<R> {
             }
         }
         let mut entry: Entry = self.lines.parse()?;
-        let fault = |problem| ReadError::new(self.lines.number, 1, problem);
-        self.limits.check_entry(&entry).map_err(fault)?;
+        let on_this_line = |problem| ReadError::new(self.lines.number, 1, problem);
+        self.limits.check_entry(&entry).map_err(on_this_line)?;
         if let Some((time_ns, index)) = self.last {
             if entry.index <= index {
-                return Err(fault(Problem::IndexGoesBack { before: index, here: entry.index }));
+                return Err(on_this_line(Problem::IndexGoesBack { before: index, here: entry.index }));
             }
             if entry.time_ns < time_ns {
-                return Err(fault(Problem::TimeGoesBack { before: time_ns, here: entry.time_ns }));
+                return Err(on_this_line(Problem::TimeGoesBack { before: time_ns, here: entry.time_ns }));
             }
         }
         self.last = Some((entry.time_ns, entry.index));
@@ -172,6 +174,7 @@ impl<R: BufRead> Reader<R> {
         Ok(Some(entry))
     }
 
+    /// Validates the abbreviated list in `event`, if it has one, and expands it if the reader should.
     fn resolve_debits(&mut self, event: &mut Event) -> Result<(), Problem> {
         let (Some(lists), Some(debits)) = (&mut self.lists, compact::debits_of(event)) else { return Ok(()) };
         if compact::tail(debits).is_some() && lists.resolve(debits).is_none() {

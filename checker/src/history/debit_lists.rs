@@ -73,6 +73,7 @@ impl DebitLists {
         (self.intern(&short) == self.intern(debits)).then_some(short)
     }
 
+    /// Returns the ID of `list` followed by `debit`.
     pub(crate) fn append(&mut self, list: ListId, debit: DebitId) -> ListId {
         let (new, first) = (ListId(self.nodes.len()), self.nodes[list.0].first_child);
         let child = if first == EMPTY {
@@ -89,9 +90,11 @@ impl DebitLists {
         child
     }
 
+    /// Walks up the tree from both lists to their common prefix.
     pub(crate) fn difference(&self, mut from: ListId, mut to: ListId) -> Difference {
         let Difference { mut removed, mut added } = Difference::default();
         while from != to {
+            // A parent precedes its children, so the larger ID cannot be that prefix.
             let (later, debits) = if from > to { (&mut from, &mut removed) } else { (&mut to, &mut added) };
             debits.push(self.nodes[later.0].last);
             *later = self.nodes[later.0].parent;
@@ -138,6 +141,7 @@ impl IndexedList {
         let difference = lists.difference(std::mem::replace(&mut self.id, to), to);
         self.len -= difference.removed.len();
         for debit in &difference.removed {
+            // A repeated debit stays if its first occurrence is in the common prefix.
             if self.position(*debit) >= Some(self.len) {
                 self.positions.remove(debit);
             }
@@ -169,7 +173,7 @@ mod tests {
                 let common = before.iter().zip(&now).take_while(|(a, b)| a == b).count();
                 prop_assert_eq!((&removed[..], &added[..]), (&before[common..], &now[common..]));
                 for debit in (0..3).map(DebitId) {
-                    prop_assert_eq!(indexed.position(debit), now.iter().position(|it| *it == debit));
+                    prop_assert_eq!(indexed.position(debit), now.iter().position(|other| *other == debit));
                 }
                 before = now;
             }

@@ -70,7 +70,10 @@ impl Registers {
     pub(super) fn check(&self) -> Verdict {
         let register = Register { initial: event::Value::Int(0) };
         // Indeterminate operations alone are always linearizable, so such a register is no evidence for `Ok`.
-        let observed = self.0.values().filter(|operations| operations.iter().any(|it| it.outcome.is_some()));
+        let observed = self
+            .0
+            .values()
+            .filter(|operations| operations.iter().any(|operation| operation.outcome.is_some()));
         let verdicts = observed.map(|operations| {
             match engine::check(&register, operations, BUDGET).expect("registers support read and cas") {
                 CheckResult::Linearizable => Verdict::Ok,

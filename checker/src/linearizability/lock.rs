@@ -139,8 +139,9 @@ fn grants(header: &Header, entries: &[Entry]) -> Vec<Grant> {
             }
             Event::Cease(cease) => ended.extend(held.remove(&(cease.worker, cease.hold)).map(relinquish)),
             Event::Nemesis(Nemesis::Exit { node } | Nemesis::Kill { node } | Nemesis::PowerOff { node }) => {
-                let runs_there =
-                    |id: WorkerId| header.workers.get(id.0 as usize).is_some_and(|it| it.node == *node);
+                let runs_there = |id: WorkerId| {
+                    header.workers.get(id.0 as usize).is_some_and(|worker| worker.node == *node)
+                };
                 let crashed: Vec<_> =
                     held.keys().copied().filter(|(worker, _)| runs_there(*worker)).collect();
                 ended.extend(crashed.iter().filter_map(|key| held.remove(key)).map(relinquish));

@@ -54,24 +54,29 @@ impl Availability {
     }
 }
 
+/// The locks that one worker waits for and believes it holds.
 #[derive(Clone, Default)]
 struct Worker {
     is_paused: bool,
+    /// The pending acquires.
     waits: Vec<(OpId, LockId)>,
     holds: Vec<Holding>,
     /// The lock of the latest acquire, if that failed.
     denied: Option<LockId>,
 }
 
+/// A worker's belief in one grant.
 #[derive(Clone, Copy)]
 struct Holding {
     lock: LockId,
     hold: Hold,
+    /// Whether the grant owned the lock when the belief began. Only then can the service take the lock away.
     was_owner: bool,
     /// Whether a waiter gave up during this grant.
     outlasted_waiter: bool,
 }
 
+/// The state of the single pass over the entries.
 struct Pass<'h> {
     header: &'h Header,
     workers: Vec<Worker>,
@@ -93,44 +98,49 @@ impl Pass<'_> {
         self.now_ns = entry.time_ns;
         match &entry.event {
             &Event::Invoke(Op { f: F::Acquire, op, worker, lock: Some(lock), .. }) => {
-                self.change(worker, |it| {
-                    it.waits.push((op, lock));
-                    it.denied = None;
+                self.change(worker, |state| {
+                    state.waits.push((op, lock));
+                    state.denied = None;
                 })
             }
             Event::Ok(op @ Op { f: F::Acquire, .. }) => {
                 if let Some((lock, hold)) = op.lock.zip(op.hold) {
                     self.believe(op.worker, lock, hold);
                 }
-                self.change(op.worker, |it| it.waits.retain(|(other, _)| *other != op.op));
+                self.change(op.worker, |state| state.waits.retain(|(other, _)| *other != op.op));
             }
             Event::Fail(op @ Op { f: F::Acquire, .. }) => self.deny(op, true),
             Event::Info(op @ Op { f: F::Acquire, .. }) => self.deny(op, false),
-            Event::Believe(it) => self.believe(it.worker, it.lock, it.hold),
+            Event::Believe(belief) => self.believe(belief.worker, belief.lock, belief.hold),
             Event::Invoke(op @ Op { f: F::Release, .. }) => self.end_beliefs(op.worker, op.hold, false),
-            Event::Cease(it) => {
-                self.end_beliefs(it.worker, Some(it.hold), it.reason != CeaseReason::UnknownOutcome)
+            Event::Cease(cease) => {
+                self.end_beliefs(cease.worker, Some(cease.hold), cease.reason != CeaseReason::UnknownOutcome)
             }
-            Event::GiveUp(it) => self.give_up(it.worker),
-            Event::Grant(it) => {
-                self.set_authority(it.hold, it.server, true);
-                self.outages(it.lock).for_each(Outages::record_grant);
+            Event::GiveUp(give_up) => self.give_up(give_up.worker),
+            Event::Grant(tenure) => {
+                self.set_authority(tenure.hold, tenure.server, true);
+                self.outages(tenure.lock).for_each(Outages::record_grant);
             }
-            Event::Renew(it) | Event::Revive(it) => self.set_authority(it.hold, it.server, true),
-            Event::Authority(it) => self.set_authority(it.hold, it.server, it.acknowledges),
-            Event::End(it) => {
-                self.set_authority(it.hold, it.server, false);
-                self.outages(it.lock).for_each(Outages::record_end_of_tenure);
+            Event::Renew(tenure) | Event::Revive(tenure) => {
+                self.set_authority(tenure.hold, tenure.server, true)
             }
-            Event::Block(it) => {
-                self.blocked.retain(|other| *other != (it.lock, it.server));
-                self.blocked.extend(it.blocked.then_some((it.lock, it.server)));
+            Event::Authority(authority) => {
+                self.set_authority(authority.hold, authority.server, authority.acknowledges)
+            }
+            Event::End(end) => {
+                self.set_authority(end.hold, end.server, false);
+                self.outages(end.lock).for_each(Outages::record_end_of_tenure);
+            }
+            Event::Block(block) => {
+                self.blocked.retain(|other| *other != (block.lock, block.server));
+                self.blocked.extend(block.blocked.then_some((block.lock, block.server)));
             }
             Event::Nemesis(fault) => self.handle_fault(fault, Moment::of(entry)),
             _ => {}
         }
     }
 
+    /// Returns the trackers that an event on `lock` affects: its own, and that of all locks together.
     fn outages(&mut self, lock: LockId) -> impl Iterator<Item = &mut Outages> {
         self.locks.get_mut(lock.0 as usize).into_iter().chain([&mut self.any_lock])
     }
@@ -141,9 +151,13 @@ impl Pass<'_> {
         let before = worker.clone();
         change(worker);
         // Add before subtracting, so that what stays the same is not interrupted.
-        for (worker, sign) in [(&*worker, 1), (&before, -1)].into_iter().filter(|(it, _)| !it.is_paused) {
-            let waits = worker.waits.iter().map(|&(_, lock)| (lock, sign, 0));
-            for (lock, waiters, holders) in waits.chain(worker.holds.iter().map(|it| (it.lock, 0, sign))) {
+        for (state, sign) in [(&*worker, 1), (&before, -1)] {
+            if state.is_paused {
+                continue;
+            }
+            let waits = state.waits.iter().map(|&(_, lock)| (lock, sign, 0));
+            let holds = state.holds.iter().map(|holding| (holding.lock, 0, sign));
+            for (lock, waiters, holders) in waits.chain(holds) {
                 for outages in self.locks.get_mut(lock.0 as usize).into_iter().chain([&mut self.any_lock]) {
                     outages.add(waiters, holders, self.now_ns);
                 }
@@ -153,19 +167,18 @@ impl Pass<'_> {
 
     fn believe(&mut self, worker: WorkerId, lock: LockId, hold: Hold) {
         let was_owner = self.authorities.contains_key(&hold);
-        self.change(worker, |it| {
-            if it.holds.iter().all(|other| other.hold != hold) {
-                it.holds.push(Holding { lock, hold, was_owner, outlasted_waiter: false });
+        self.change(worker, |state| {
+            if state.holds.iter().all(|other| other.hold != hold) {
+                state.holds.push(Holding { lock, hold, was_owner, outlasted_waiter: false });
             }
         });
     }
 
-    /// Ends a worker's belief in `hold`, or in all of its grants.
+    /// Ends a worker's belief in `hold`, or in all of its grants. `is_forced` means that it had to step down.
     fn end_beliefs(&mut self, worker: WorkerId, hold: Option<Hold>, is_forced: bool) {
         let mut ended = Vec::new();
-        self.change(worker, |it| {
-            ended.extend(it.holds.extract_if(.., |it| hold.is_none_or(|hold| hold == it.hold)))
-        });
+        let is_ending = |holding: &mut Holding| hold.is_none_or(|hold| hold == holding.hold);
+        self.change(worker, |state| ended.extend(state.holds.extract_if(.., is_ending)));
         for holding in ended {
             let was_taken = holding.was_owner && !self.authorities.contains_key(&holding.hold);
             self.result.locks_lost += u64::from(is_forced || was_taken);
@@ -174,24 +187,26 @@ impl Pass<'_> {
         }
     }
 
+    /// Records an acquire that ended without the lock. `is_refusal` is `false` if its outcome is indeterminate.
     fn deny(&mut self, op: &Op, is_refusal: bool) {
         let now_ns = self.now_ns;
         if let Some(lock) = op.lock {
             // While no client can obtain the lock, a refusal does not mean that another one won it.
-            let is_refusal = is_refusal && self.blocked.iter().all(|it| it.0 != lock);
-            self.outages(lock).for_each(|it| it.record_failure(is_refusal, now_ns));
+            let is_refusal = is_refusal && self.blocked.iter().all(|&(blocked, _)| blocked != lock);
+            self.outages(lock).for_each(|outages| outages.record_failure(is_refusal, now_ns));
         }
-        self.change(op.worker, |it| {
-            it.waits.retain(|(other, _)| *other != op.op);
-            it.denied = op.lock;
+        self.change(op.worker, |state| {
+            state.waits.retain(|(other, _)| *other != op.op);
+            state.denied = op.lock;
         });
     }
 
+    /// Records that a worker abandoned a job, which matters only if its latest acquire failed.
     fn give_up(&mut self, worker: WorkerId) {
-        let Some(lock) = self.workers.get(worker.0 as usize).and_then(|it| it.denied) else { return };
+        let Some(lock) = self.workers.get(worker.0 as usize).and_then(|state| state.denied) else { return };
         let now_ns = self.now_ns;
-        self.outages(lock).for_each(|it| it.record_failure(false, now_ns));
-        for holding in self.workers.iter_mut().flat_map(|it| &mut it.holds) {
+        self.outages(lock).for_each(|outages| outages.record_failure(false, now_ns));
+        for holding in self.workers.iter_mut().flat_map(|state| &mut state.holds) {
             holding.outlasted_waiter |= holding.lock == lock;
         }
     }
@@ -207,6 +222,7 @@ impl Pass<'_> {
     }
 
     fn handle_fault(&mut self, fault: &Nemesis, at: Moment) {
+        // A held message may never be delivered, and must not keep the run from counting as healed.
         if !matches!(fault, Nemesis::HoldMessage { .. } | Nemesis::DeliverMessage { .. }) {
             self.faults.push(fault, at);
         }
@@ -217,12 +233,13 @@ impl Pass<'_> {
             _ => return,
         };
         let is_paused = self.faults.is_paused(node);
-        for (worker, _) in (0..).map(WorkerId).zip(&self.header.workers).filter(|(_, it)| it.node == node) {
+        let workers = (0..).map(WorkerId).zip(&self.header.workers);
+        for (worker, _) in workers.filter(|(_, declared)| declared.node == node) {
             if dies {
                 self.end_beliefs(worker, None, false);
-                self.change(worker, |it| *it = Worker::default());
+                self.change(worker, |state| *state = Worker::default());
             } else {
-                self.change(worker, |it| it.is_paused = is_paused);
+                self.change(worker, |state| state.is_paused = is_paused);
             }
         }
     }
@@ -239,7 +256,8 @@ impl Pass<'_> {
             self.end_beliefs(worker, None, false);
         }
         let Header { nodes, workers, .. } = self.header;
-        let is_dead_server = |node| self.faults.is_down(node) && workers.iter().all(|it| it.node != node);
+        let is_dead_server =
+            |node| self.faults.is_down(node) && workers.iter().all(|worker| worker.node != node);
         let is_healed = self.faults.is_healthy_since(u64::MAX)
             && !(0..).map(NodeId).take(nodes.len()).any(is_dead_server);
         Availability { healed_ns: is_healed.then_some(self.last_fault_ns), ..self.result }

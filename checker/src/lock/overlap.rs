@@ -1,4 +1,7 @@
 //! Detects overlapping beliefs in one lock, and reports them as double holders, pairs and windows.
+//!
+//! An overlap is *open* while both workers believe, and *ended* once either stops. It is *resolved* when the older
+//! holder stops believing, because only then is it known whether that holder acted or stayed dormant.
 
 use rustc_hash::FxHashMap;
 
@@ -28,8 +31,11 @@ pub(crate) struct Overlaps {
     open: Vec<Open>,
     /// Ended overlaps that cannot be resolved until the older belief ends, keyed by the older believer.
     unresolved: FxHashMap<Believer, Unresolved>,
+    /// The double holders that `Open` and `Ended` refer to by index.
     pending_holders: Vec<DoubleHolder>,
+    /// The indices in `pending_holders` that can be reused.
     free_slots: Vec<usize>,
+    /// The number of believing workers, which has been the same since `since_ns`.
     workers: u32,
     since_ns: u64,
 }
@@ -116,12 +122,13 @@ impl Overlaps {
         let open_before = self.open.len();
         for other in others {
             // If two workers share a grant, the one that requested it is the older holder.
-            let age = |it: Believer| {
-                let grant = &grants[it.slot];
-                (grant.rank(), it.slot, grant.worker != Some(it.worker), it.worker)
+            let start_order = |believer: Believer| {
+                let grant = &grants[believer.slot];
+                (grant.rank(), believer.slot, grant.worker != Some(believer.worker), believer.worker)
             };
-            let (older, newer) = if age(*other) < age(new) { (*other, new) } else { (new, *other) };
-            let then = [older, newer].map(|it| grants[it.slot].snapshot(it.worker));
+            let (older, newer) =
+                if start_order(*other) < start_order(new) { (*other, new) } else { (new, *other) };
+            let then = [older, newer].map(|believer| grants[believer.slot].snapshot(believer.worker));
             self.open.push(Open { older, newer, since: at, then, double_holder: None, is_acting: false });
         }
         let overlaps = &mut self.open[open_before..];
@@ -191,10 +198,10 @@ impl Overlaps {
         let Open { older, newer, since, then, double_holder, is_acting } = open;
         let (older_hold, newer_hold) = (grants[older.slot].hold, grants[newer.slot].hold);
         // A belief may begin before its grant, so the two can swap order. Check both directions.
-        let knows = |one: Believer, hold: Hold, other: Believer| {
+        let has_recorded = |one: Believer, hold: Hold, other: Believer| {
             grants[one.slot].overlapped.contains(&(one.worker, hold, other.worker))
         };
-        let is_known = knows(older, newer_hold, newer) || knows(newer, older_hold, older);
+        let is_known = has_recorded(older, newer_hold, newer) || has_recorded(newer, older_hold, older);
         let is_finding = since.time_ns < at.time_ns && !is_known;
         if is_finding {
             grants[older.slot].overlapped.push((older.worker, newer_hold, newer.worker));
@@ -236,6 +243,7 @@ impl Overlaps {
         is_finding.then_some(overlap)
     }
 
+    /// Sets the number of believing workers, and accounts for the period of the previous number if it was not empty.
     fn count_workers(&mut self, workers: u32, now_ns: u64) {
         if self.since_ns < now_ns {
             self.max_holders = self.max_holders.max(self.workers);

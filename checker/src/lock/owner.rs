@@ -111,7 +111,7 @@ impl Owners {
             }
         }
         self.owners.push(slot);
-        self.measure(grants, at);
+        self.time_double_grant(grants, at);
     }
 
     /// Records that `server` would no longer acknowledge a renewal. Returns `true` if the grant thereby lost
@@ -137,7 +137,7 @@ impl Owners {
         for other in self.owners.clone() {
             self.end_co_ownership(grants, slot, other, at);
         }
-        self.measure(grants, at);
+        self.time_double_grant(grants, at);
         true
     }
 
@@ -147,11 +147,10 @@ impl Owners {
         let (hold, other_hold) = (grants[one].hold, grants[other].hold);
         let mut since = None;
         for (slot, hold) in [(one, other_hold), (other, hold)] {
-            let together =
-                grants[slot].co_owners.iter_mut().rfind(|it| it.hold == hold && it.until.is_none());
-            if let Some(together) = together {
-                together.until = Some(at);
-                since = Some(together.since);
+            let is_current = |co_owner: &&mut CoOwner| co_owner.hold == hold && co_owner.until.is_none();
+            if let Some(co_owner) = grants[slot].co_owners.iter_mut().rfind(is_current) {
+                co_owner.until = Some(at);
+                since = Some(co_owner.since);
             }
         }
         if since.is_some_and(|since| since.time_ns < at.time_ns) {
@@ -161,12 +160,13 @@ impl Owners {
         }
     }
 
-    fn measure(&mut self, grants: &Grants, at: Moment) {
-        let are_two =
+    /// Starts or stops the meter of double grants after the owners have changed.
+    fn time_double_grant(&mut self, grants: &Grants, at: Moment) {
+        let has_rival_owners =
             self.owners.iter().enumerate().any(|(place, &one)| {
                 self.owners[..place].iter().any(|&other| !is_reentrant(grants, one, other))
             });
-        self.double_grant_meter.set(are_two, at.time_ns, &mut self.double_grant);
+        self.double_grant_meter.set(has_rival_owners, at.time_ns, &mut self.double_grant);
     }
 
     /// Ends a tenure at `server`. If that was the last authority, checks whether the tenure ended early.
@@ -180,7 +180,8 @@ impl Owners {
     ) {
         let (cause, by) = why;
         if !self.is_recorded && record_tampering(&mut grants[slot], cause, by) {
-            // One removal that was seen from outside is no view of the owners.
+            // A history without the service's events can still record that a client removed another's lock. That
+            // alone must not make the owner view count as recorded.
             return;
         }
         if !self.remove_authority(grants, slot, server, at) {
@@ -204,6 +205,7 @@ impl Owners {
             grant.lost_ns = Some(at.time_ns);
             self.lost_ns = Some(at.time_ns);
         }
+        // Taking over a lease that has already expired is not tampering.
         if grant.executed.is_none_or(|lease| at.time_ns < lease.until_ns) {
             record_tampering(grant, cause, by);
         }

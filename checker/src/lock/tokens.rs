@@ -1,4 +1,7 @@
 //! Checks that the fencing tokens of one lock increase, both as granted and as returned to workers.
+//!
+//! The first check counts token faults, and compares tokens by *rank*, the position of their grant in true grant
+//! order. The second is guarantee 2. It is weaker, because concurrent acquires may get their tokens in any order.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +28,7 @@ pub(crate) struct Tokens {
     /// Tokens learnt while a grant of lower rank still had none, as `(rank, token)`.
     out_of_order: Vec<(u64, u64)>,
 
-    /// Pending acquires, each with the highest token returned before its invocation.
+    /// Pending acquires, each with its *floor*: the highest token returned before its invocation.
     open: Vec<(OpId, Option<u64>)>,
     highest_returned: Option<u64>,
     /// Returned tokens above the floor of some pending acquire. Only these could repeat without failing the
@@ -43,10 +46,11 @@ impl Tokens {
         }
     }
 
-    /// Records that an acquire has won the lock again before it responded. The token that it returns belongs to this grant.
+    /// Records that an acquire has won the lock again before it responded. The token that it returns belongs to this
+    /// grant.
     pub(crate) fn granted_again(&mut self, hold: Hold, rank: u64) {
-        if let Some(unknown) = self.unknown.iter_mut().find(|(_, other)| *other == hold) {
-            unknown.0 = rank;
+        if let Some((known_rank, _)) = self.unknown.iter_mut().find(|(_, other)| *other == hold) {
+            *known_rank = rank;
             self.settle();
         }
     }
@@ -63,9 +67,9 @@ impl Tokens {
 
     /// Records the completion of an acquire and checks the token it returned, if any.
     pub(crate) fn complete_acquire(&mut self, op: OpId, hold: Option<Hold>, token: Option<u64>) {
-        let floor =
-            self.open.iter().position(|&(other, _)| other == op).map(|at| self.open.swap_remove(at).1);
-        if let (Some(token), Some(floor)) = (token, floor) {
+        let position = self.open.iter().position(|&(other, _)| other == op);
+        let acquire = position.map(|at| self.open.swap_remove(at));
+        if let (Some(token), Some((_, floor))) = (token, acquire) {
             self.returned += 1;
             self.is_broken |= floor.is_some_and(|floor| token <= floor) || self.recent.contains(&token);
             self.highest_returned = self.highest_returned.max(Some(token));
@@ -80,6 +84,11 @@ impl Tokens {
             }
             self.settle();
         }
+        self.prune_recent();
+    }
+
+    /// Drops the tokens that no pending acquire could return again without failing the check of its floor.
+    fn prune_recent(&mut self) {
         match self.open.iter().map(|&(_, floor)| floor).min() {
             None => self.recent.clear(),
             Some(None) => {}
@@ -93,11 +102,11 @@ impl Tokens {
 
     /// Compares a token with those of earlier and of later grants.
     fn place(&mut self, rank: u64, token: u64) {
-        let is_fault =
-            self.highest_granted.is_some_and(|highest| token <= highest)
-                || self.out_of_order.iter().any(|&(other_rank, other)| {
-                    if other_rank < rank { token <= other } else { token >= other }
-                });
+        let is_misordered = |&(other_rank, other_token): &(u64, u64)| {
+            if other_rank < rank { token <= other_token } else { token >= other_token }
+        };
+        let is_fault = self.highest_granted.is_some_and(|highest| token <= highest)
+            || self.out_of_order.iter().any(is_misordered);
         self.faults += u64::from(is_fault);
         self.out_of_order.push((rank, token));
         self.settle();

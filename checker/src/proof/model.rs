@@ -386,6 +386,7 @@ impl Facts {
 
     /// Rejects a token below the highest seen, and otherwise remembers it.
     fn admits_token(&self, storage: &mut Storage, mut token: Token, is_read: bool) -> bool {
+        // These fences do not order the requests that share a token.
         if matches!(self.fence, FenceMode::Write | FenceMode::ReadWriteUnnumbered) {
             token.serial = 0;
         }

@@ -19,8 +19,8 @@ impl Outage {
 
 /// The outages of one lock, or of all locks together.
 ///
-/// While no worker asks, the state of the lock is unknown. Such a gap is part of an outage if the next request fails
-/// too, or waits for longer than the gap lasted.
+/// While no worker requests the lock, its state is unknown. Such a gap is part of an outage if the next request fails
+/// too, or waits for at least as long as the gap lasted.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Outages {
     pub(super) longest: Option<Outage>,
@@ -77,11 +77,13 @@ impl Outages {
         self.current.filter(|_| self.has_waiters() || self.is_unresolved)
     }
 
+    /// Accounts for the present wait up to `now_ns`, and joins it to the current outage if the gap between them counts.
     fn observe(&mut self, now_ns: u64, has_failed: bool) {
         let Some(since_ns) = self.since_ns else { return };
         let mut outage = Outage { from_ns: since_ns, to_ns: now_ns.max(since_ns) };
         let current = self.current.get_or_insert(outage);
-        if has_failed || since_ns.saturating_sub(current.to_ns) <= outage.duration_ns() {
+        let gap_ns = since_ns.saturating_sub(current.to_ns);
+        if has_failed || gap_ns <= outage.duration_ns() {
             current.to_ns = current.to_ns.max(outage.to_ns);
             outage = *current;
         }

@@ -39,8 +39,8 @@ impl Records {
     }
 
     pub(crate) fn ignore(&mut self, reason: &'static str, count: u64) {
-        match self.ignored.iter_mut().find(|it| it.0 == reason) {
-            Some(known) => known.1 += count,
+        match self.ignored.iter_mut().find(|(known, _)| *known == reason) {
+            Some((_, total)) => *total += count,
             None => self.ignored.extend((count > 0).then_some((reason, count))),
         }
     }
@@ -92,7 +92,7 @@ pub(crate) struct Assumptions {
 impl Assumptions {
     pub(crate) fn add(&mut self, topic: &'static str, text: impl AsRef<str>) {
         let text = text.as_ref();
-        if !self.list.iter().any(|it| it.topic == topic && it.text == text) {
+        if !self.list.iter().any(|known| known.topic == topic && known.text == text) {
             self.list.push(Assumption { topic, text: text.to_owned() });
         }
     }
@@ -107,13 +107,14 @@ impl Assumptions {
         Skipped::add(&mut self.unread, line, text);
     }
 
-    /// Ignores such records, after later lines have failed to explain them.
+    /// Ignores records that look like lock operations, after later lines have failed to explain them.
     pub(crate) fn leave_all_unread(&mut self, lines: Option<Skipped>) {
         self.records.ignore("not understood", lines.as_ref().map_or(0, |lines| lines.count));
         Skipped::merge(&mut self.unread, lines, 0);
     }
 
-    /// Ignores such records that a holder has written. They cannot hide a double holder.
+    /// Ignores records that look like lock operations, but that a holder has written between its grant and its release.
+    /// They cannot hide a double holder.
     pub(crate) fn enclose(&mut self, lines: Option<Skipped>) {
         self.records.ignore(MENTION, lines.as_ref().map_or(0, |lines| lines.count));
         Skipped::merge(&mut self.enclosed, lines, 0);
@@ -127,7 +128,7 @@ impl Assumptions {
 
     /// Notes a grant that may have been refused. Each field is named once, because one flag dismisses them all.
     pub(crate) fn doubt_grant(&mut self, line: u64, field: &str) {
-        if self.denials.iter().any(|it| it == field) {
+        if self.denials.iter().any(|known| known == field) {
             return;
         }
         self.denials.push(field.to_owned());
@@ -138,10 +139,10 @@ impl Assumptions {
         self.blind_spot(Gap::RefusedGrants, Reach::Verdict, cause, advice);
     }
 
-    /// Notes the time zone that an ignored line names.
+    /// Notes the time zone that an ignored line names. Two different ones are enough to show that the writers disagree.
     pub(crate) fn note_zone(&mut self, line: u64, zone: &str) {
         let is_utc = |zone: &str| ["UTC", "GMT", "Etc/UTC", "Etc/GMT", "+00:00"].contains(&zone);
-        let is_known = self.zones.iter().any(|it| it.1 == zone || (is_utc(&it.1) && is_utc(zone)));
+        let is_known = self.zones.iter().any(|(_, known)| known == zone || (is_utc(known) && is_utc(zone)));
         if !is_known && self.zones.len() < 2 {
             self.zones.push((line, zone.to_owned()));
         }
@@ -149,7 +150,7 @@ impl Assumptions {
 
     /// Adds what a reader has noted about one file, whose lines are numbered from `offset`.
     pub(crate) fn absorb(&mut self, remarks: Assumptions, offset: u64) {
-        remarks.list.iter().for_each(|it| self.add(it.topic, &it.text));
+        remarks.list.iter().for_each(|assumption| self.add(assumption.topic, &assumption.text));
         self.records.used += remarks.records.used;
         remarks.records.ignored.iter().for_each(|(reason, count)| self.records.ignore(reason, *count));
         self.steps_back.extend(remarks.steps_back.iter().map(|line| line + offset));
@@ -163,12 +164,10 @@ impl Assumptions {
     /// Turns the unread records into a blind spot, except for the kinds that have proved to announce an attempt.
     pub(crate) fn report_unread(&mut self, advice: &str) {
         let grants = self.kinds.grants;
-        let kinds = self
-            .kinds
-            .all
-            .values_mut()
-            .filter_map(|kind| Some((kind.is_attempt(grants), kind.suspects.take()?)));
-        for (is_attempt, suspects) in Vec::from_iter(kinds) {
+        let kinds = self.kinds.all.values_mut();
+        let unread =
+            Vec::from_iter(kinds.filter_map(|kind| Some((kind.is_attempt(grants), kind.suspects.take()?))));
+        for (is_attempt, suspects) in unread {
             if is_attempt {
                 self.records.ignore(ATTEMPT, suspects.count);
             } else {
@@ -210,15 +209,16 @@ pub(crate) fn others(count: u64) -> String {
 /// much follows its last word for a lock.
 pub(crate) fn quoted(text: &str) -> String {
     const CHARS_MAX: usize = 160;
-    // Before the cut, which could separate a secret from its name.
+    // Redact before the cut, which could separate a secret from its name.
     let whole = Secrets::inherited().redact(text);
     let mut text: &str = &whole;
     let noun = pattern!(r"(?i-u)\b(?:lock|lease|mutex)\b").find_iter(text).last();
-    let after_noun =
-        noun.and_then(|noun| Some(noun.end() + text[noun.end()..].char_indices().nth(CHARS_MAX / 2)?.0));
-    let end = after_noun
-        .zip(text.char_indices().nth(CHARS_MAX))
-        .map(|(after_noun, (full, _))| after_noun.max(full));
+    // The quote ends half its length after that word, but not so early that it would be shorter than its limit.
+    let end = noun.and_then(|noun| {
+        let (after_noun, _) = text[noun.end()..].char_indices().nth(CHARS_MAX / 2)?;
+        let (full_length, _) = text.char_indices().nth(CHARS_MAX)?;
+        Some((noun.end() + after_noun).max(full_length))
+    });
     text = &text[..end.unwrap_or(text.len())];
     let start = text.char_indices().rev().nth(CHARS_MAX - 1).map_or(0, |(at, _)| at);
     let shown: String = text[start..].chars().map(|c| if c.is_control() { ' ' } else { c }).collect();

@@ -23,7 +23,7 @@ pub(crate) fn is_data(f: &F) -> bool {
 
 /// Returns the events of clients.
 pub(crate) fn clients(events: &[Event]) -> impl Iterator<Item = &Event> {
-    events.iter().filter(|it| it.process != Process::Nemesis)
+    events.iter().filter(|event| event.process != Process::Nemesis)
 }
 
 /// Returns the lock fields of a lock operation, if it has any.

@@ -32,10 +32,13 @@ pub(crate) fn skeleton(name: &str) -> String {
 /// Spells the name of a column or a file for a flag, quoted for a POSIX shell. Such names are compared without their
 /// punctuation, so a space can stand for any character that the quotes or the flag could not hold.
 pub(crate) fn argument(name: &str) -> String {
-    if name.chars().all(|it| it.is_alphanumeric() || "-_./@".contains(it)) {
+    if name.chars().all(|character| character.is_alphanumeric() || "-_./@".contains(character)) {
         return name.to_owned();
     }
-    format!("'{}'", name.replace(|it: char| it.is_control() || "',+=:#".contains(it), " "))
+    format!(
+        "'{}'",
+        name.replace(|character: char| character.is_control() || "',+=:#".contains(character), " ")
+    )
 }
 
 /// Quotes the value of a `--field` for the shell, keeping the `+` that joins its columns.

@@ -60,12 +60,12 @@ pub struct Options {
 impl Options {
     /// Returns `true` if `fields` settles the column of `field`.
     pub(crate) fn maps(&self, field: Field) -> bool {
-        self.fields.iter().any(|it| it.0 == field)
+        self.fields.iter().any(|(mapped, _)| *mapped == field)
     }
 
     /// Returns `true` if `fields` says that the history lacks `field`.
     pub(crate) fn omits(&self, field: Field) -> bool {
-        self.fields.iter().any(|it| it.0 == field && it.1.is_empty())
+        self.fields.iter().any(|(mapped, column)| *mapped == field && column.is_empty())
     }
 
     pub(crate) fn allows(&self, gap: Gap) -> bool {
@@ -74,11 +74,13 @@ impl Options {
 
     /// Returns a copy that reads `field`, and no other, from `column`.
     pub(crate) fn with_field(&self, field: Field, column: &str) -> Options {
-        let others = self.fields.iter().filter(|it| column.is_empty() || !it.1.eq_ignore_ascii_case(column));
+        let others =
+            self.fields.iter().filter(|(_, other)| column.is_empty() || !other.eq_ignore_ascii_case(column));
         Options { fields: others.cloned().chain([(field, column.to_owned())]).collect(), ..self.clone() }
     }
 }
 
+/// Defines an enum whose variants are parsed from, and displayed as, the words that a flag takes.
 macro_rules! named {
     ($(#[$doc:meta])* $type:ident { $($variant:ident $name:literal,)+ }) => {
         $(#[$doc])*
@@ -100,7 +102,7 @@ macro_rules! named {
             type Err = String;
 
             fn from_str(text: &str) -> Result<Self, String> {
-                let found = $type::ALL.iter().copied().find(|it| it.name() == text);
+                let found = $type::ALL.iter().copied().find(|variant| variant.name() == text);
                 found.ok_or_else(|| format!("expected one of: {}", [$($name,)+].join(", ")))
             }
         }

@@ -65,10 +65,13 @@ impl Pauses {
             let (one, has_bare_numbers) = read_file(source, unit).map_err(|error| error.map(named))?;
             uses_unit |= has_bare_numbers;
             all.durations_ns.extend(one.durations_ns);
-            all.period_ns =
-                all.period_ns.and_then(|ns| Ok(ns.saturating_add(one.period_ns.map_err(|it| named(&it))?)));
+            all.period_ns = match (all.period_ns, one.period_ns) {
+                (Ok(total_ns), Ok(ns)) => Ok(total_ns.saturating_add(ns)),
+                (Ok(_), Err(reason)) => Err(named(&reason)),
+                (Err(reason), _) => Err(reason),
+            };
             all.formats.extend(one.formats);
-            all.warnings.extend(one.warnings.iter().map(|it| named(it)));
+            all.warnings.extend(one.warnings.iter().map(|warning| named(warning)));
         }
         if unit.is_some() && !uses_unit {
             return Err(Error::new(
@@ -88,15 +91,18 @@ impl Pauses {
 }
 
 /// Returns the pauses of one file, and whether it is a list with bare numbers.
+///
+/// The format is not known in advance, so each line is offered to the readers of all logs, and is also read as a row
+/// of a list until one of them recognises the file.
 fn read_file(source: &Source<'_>, unit: Option<Unit>) -> Result<(Pauses, bool)> {
     let (mut log, mut list) = (Log::default(), List::new(unit));
     let (mut java8, mut jvm, mut openj9) = (Java8::default(), Jvm::default(), OpenJ9::default());
     for bytes in source.text()?.split(b'\n') {
         // Application output in the same file may have any encoding, and pasted text may have no-break spaces.
-        for line in String::from_utf8_lossy(&bytes?).replace('\u{a0}', " ").trim_end_matches('\r').split('\r')
-        {
+        let text = String::from_utf8_lossy(&bytes?).replace('\u{a0}', " ");
+        for line in text.trim_end_matches('\r').split('\r') {
             log.line += 1;
-            // In Java 8, a safepoint may follow its collection on the same line.
+            // In Java 8, a safepoint may follow its collection on the same line, so `|` lets both readers see it.
             let is_read = java8.read(line, &mut log) | jvm.read(line, &mut log)
                 || openj9.read(line, &mut log)
                 || go::read(line, &mut log);
@@ -118,7 +124,7 @@ fn read_file(source: &Source<'_>, unit: Option<Unit>) -> Result<(Pauses, bool)> 
 
 /// Parses a non-negative number of `unit`s into nanoseconds. The JVM follows the locale's decimal separator.
 fn decimal_ns(text: &str, unit: Unit) -> Option<i64> {
-    let is_number = text.starts_with(|it: char| it.is_ascii_digit() || it == '.');
+    let is_number = text.starts_with(|first: char| first.is_ascii_digit() || first == '.');
     let number: f64 = text.replace(',', ".").parse().ok().filter(|_| is_number)?;
     Some((number * unit.ns() as f64).round() as i64)
 }

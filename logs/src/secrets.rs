@@ -66,7 +66,7 @@ impl Secrets {
             settings.iter().partition(|(name, value)| names::is_secret(name, Context::Setting, value));
         // A development setup often names its database, its user and its password after the application.
         let public_words =
-            BTreeSet::from_iter(public.iter().map(|(_, value)| value).filter(|it| is_word(it)));
+            BTreeSet::from_iter(public.iter().map(|(_, value)| value).filter(|value| is_word(value)));
         for (name, value) in secret.iter().filter(|(_, value)| !public_words.contains(value)) {
             self.insert(name, value);
             // A private key can be quoted in part, and a program can pick one key from a list.

@@ -10,11 +10,13 @@ use crate::error::{Error, Result};
 /// Returns whether the values are `[key value]` pairs, or `None` if they could also be plain values.
 pub(crate) fn has_pairs(events: &[Event]) -> Option<bool> {
     let (mut is_possible, mut is_certain) = (false, false);
-    for event in clients(events).filter(|it| it.kind == Kind::Invoke) {
+    for event in clients(events).filter(|event| event.kind == Kind::Invoke) {
         match (&event.f, event.value.items()) {
             _ if event.key.is_some() => return Some(false),
             (F::Read | F::Get, _) if event.value == Value::Nil => {}
+            // A plain register or set can hold two-item lists too, so only the other functions settle the question.
             (F::Write | F::Add, [Value::Int(_) | Value::Text(_), _]) => is_possible = true,
+            // A plain cas is `[old new]`, and a keyed one is `[key [old new]]`.
             (F::Cas, [_, value]) if value.items().len() != 2 => return Some(false),
             (_, [Value::Int(_) | Value::Text(_), _]) => is_certain = true,
             _ => return Some(false),
@@ -25,14 +27,14 @@ pub(crate) fn has_pairs(events: &[Event]) -> Option<bool> {
 
 /// Moves the first item of each value to the event's key.
 pub(crate) fn split_pairs(events: &mut [Event]) -> Result<()> {
-    for event in events.iter_mut().filter(|it| it.process != Process::Nemesis) {
+    for event in events.iter_mut().filter(|event| event.process != Process::Nemesis) {
         if let [key, value] = event.value.items() {
             (event.key, event.value) = (Some(Box::new(key.clone())), value.clone());
         } else if event.key.is_none() && event.kind == Kind::Invoke && event.value != Value::Nil {
             return Err(Error::at(event.line, "--by-key expects a [key value] pair"));
         }
     }
-    let is_unused = !events.is_empty() && events.iter().all(|it| it.key.is_none());
+    let is_unused = !events.is_empty() && events.iter().all(|event| event.key.is_none());
     if is_unused {
         Err(Error::new("--by-key does not apply: no value is a [key value] pair"))
     } else {
@@ -48,7 +50,7 @@ pub(crate) fn name_clients(events: &mut [Event]) {
     let (mut by_process, mut first_process, mut stride) = (BTreeMap::new(), BTreeMap::new(), 0);
     for event in events.iter() {
         if let (Process::Client(process), Some(owner)) =
-            (event.process, fields(event).and_then(|it| it.owner.clone()))
+            (event.process, fields(event).and_then(|lock| lock.owner.clone()))
         {
             stride = gcd(stride, process.abs_diff(*first_process.entry(owner.clone()).or_insert(process)));
             by_process.insert(process, owner);
@@ -57,7 +59,7 @@ pub(crate) fn name_clients(events: &mut [Event]) {
     let worker = |process: i64| process.unsigned_abs().checked_rem(stride);
     let by_worker: BTreeMap<u64, &Name> =
         by_process.iter().filter_map(|(process, owner)| Some((worker(*process)?, owner))).collect();
-    for event in events.iter_mut().filter(|it| is_lock(&it.f) && fields(it).is_none()) {
+    for event in events.iter_mut().filter(|event| is_lock(&event.f) && fields(event).is_none()) {
         let Process::Client(process) = event.process else { continue };
         let owner = by_process.get(&process).or_else(|| by_worker.get(&worker(process)?).copied());
         amend(event, |lock| lock.owner = owner.cloned());

@@ -11,11 +11,15 @@ use crate::read::Context;
 /// Jepsen's workers read the clock before they append an event, so timestamps may lag the lines by a little.
 const JITTER_NS: i64 = 100_000_000;
 
+/// The largest share of a history's span that counts as jitter, as a divisor.
+const JITTER_SPAN_DIVISOR: i64 = 50;
+
 /// A measure of how far the timestamps depart from line order.
 #[derive(Debug, Default)]
 pub(crate) struct Inversions {
     first_ns: Option<i64>,
     latest_ns: Option<i64>,
+    /// The largest step back from the latest timestamp so far.
     largest_ns: i64,
     /// The line with the largest step back.
     line: u64,
@@ -43,11 +47,12 @@ impl Inversions {
         }
     }
 
-    /// The step back must also be small for the history, whose time unit may be a guess.
+    /// Returns `true` if the largest step back is jitter. It must also be small relative to the history, because the
+    /// time unit may be a guess: joined logs in milliseconds would otherwise pass.
     fn is_jitter(&self) -> bool {
         let span_ns =
             self.latest_ns.zip(self.first_ns).map_or(0, |(latest, first)| latest.saturating_sub(first));
-        self.largest_ns <= JITTER_NS.min(span_ns / 50)
+        self.largest_ns <= JITTER_NS.min(span_ns / JITTER_SPAN_DIVISOR)
     }
 
     /// Records that the events stay in line order.
@@ -84,7 +89,7 @@ pub(crate) fn arrange(events: &mut [Event], options: &Options, context: &mut Con
         inversions.report(context);
         return Ok(None);
     }
-    if let Some(event) = clients(events).find(|it| it.time_ns.is_none()) {
+    if let Some(event) = clients(events).find(|event| event.time_ns.is_none()) {
         let flag = if needs_times { "--field time=NAME" } else { "--field time=NAME or --order lines" };
         return Err(Error::at(
             event.line,
@@ -108,9 +113,10 @@ fn sort(events: &mut [Event], has_spans: bool, is_reversed: bool) {
     // Log viewers export the newest record first.
     if is_reversed {
         events.reverse();
+        // The events of one record were already in order.
         events.chunk_by_mut(|a, b| a.line == b.line).for_each(<[Event]>::reverse);
     } else if !has_spans
-        && clients(events).next().is_some_and(|it| it.kind != Kind::Invoke)
+        && clients(events).next().is_some_and(|event| event.kind != Kind::Invoke)
         && clients(events).is_sorted_by(|a, b| a.time_ns >= b.time_ns)
     {
         events.reverse();
@@ -121,7 +127,7 @@ fn sort(events: &mut [Event], has_spans: bool, is_reversed: bool) {
         let mut records: Vec<&[usize]> = order.chunk_by(|a, b| events[*a].line == events[*b].line).collect();
         records.sort_by_key(|record| {
             let (first, last) = (&events[record[0]], &events[record[record.len() - 1]]);
-            (first.time_ns, last.time_ns, fields(first).and_then(|it| it.token))
+            (first.time_ns, last.time_ns, fields(first).and_then(|lock| lock.token))
         });
         order = records.concat();
     }
@@ -143,19 +149,22 @@ fn permute(events: &mut [Event], mut order: Vec<usize>) {
     }
 }
 
-/// The place of an event among those with the same timestamp.
+/// The place of an event among those with the same timestamp. The variants are in that order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {
+    /// An invocation that none of its process's completions precedes. It can only widen its operation.
     FirstInvocation,
+    /// A completion other than a grant, if later events of its process follow.
     BeforeAnyGrant,
     /// A hold that also ends at this instant. Such holds follow each other in token order.
     WholeHold(Option<i64>, Process),
+    /// A grant that outlasts the instant, or the last completion of a process.
     Last,
 }
 
 /// Orders simultaneous events so that the tie itself causes no overlap. Each process keeps its own order.
 fn break_ties(tied: &mut [Event]) {
-    if tied.iter().all(|it| it.process == tied[0].process) {
+    if tied.iter().all(|event| event.process == tied[0].process) {
         return;
     }
     let mut processes: FxHashMap<Process, Vec<usize>> = FxHashMap::default();
@@ -168,10 +177,11 @@ fn break_ties(tied: &mut [Event]) {
         let mut phase = Phase::FirstInvocation;
         for index in own {
             let event = &tied[*index];
+            // The phase never decreases, which keeps the process's own order.
             phase = phase.max(match (event.kind, &event.f) {
                 (Kind::Invoke, _) => Phase::FirstInvocation,
                 (Kind::Ok, F::Acquire) if Some(index) < last_release => {
-                    Phase::WholeHold(fields(event).and_then(|it| it.token), event.process)
+                    Phase::WholeHold(fields(event).and_then(|lock| lock.token), event.process)
                 }
                 (Kind::Ok, F::Acquire) => Phase::Last,
                 _ if Some(index) == own.last() => Phase::Last,

@@ -19,8 +19,10 @@ pub(crate) struct Pairer {
     pending: FxHashMap<Process, (usize, Event)>,
     /// For each process that has had an indeterminate operation, the process that has continued it since.
     successors: FxHashMap<Process, Option<Process>>,
-    /// A line on which a successful lock operation names no lock, and one on which it does.
-    naming: [Option<u64>; 2],
+    /// A line on which a successful lock operation names no lock.
+    unnamed_line: Option<u64>,
+    /// A line on which a successful lock operation names its lock.
+    named_line: Option<u64>,
 }
 
 /// Pairs all the events of a history.
@@ -58,14 +60,7 @@ impl Pairer {
         } else if let Some((_, before)) = self.pending.insert(process, (index, event.clone())) {
             return Err(Error::new(Contradiction::IsBusy { process, line, before: before.line }));
         }
-        let current = self.successors.get_mut(&process).map_or(process, |successor| {
-            *successor.get_or_insert_with(|| {
-                context
-                    .assumptions
-                    .add("info", "such an operation may take effect even after its process has continued");
-                context.labels.add_process(context.labels.name(process).to_string().into(), Some(process))
-            })
-        });
+        let current = self.current_process(process, context);
         identify(event, current, context);
         if event.kind == Kind::Info {
             self.successors.insert(process, None);
@@ -73,16 +68,29 @@ impl Pairer {
         Ok(amended)
     }
 
+    /// Returns the process under which an event of `process` is checked.
+    ///
+    /// An indeterminate operation stays in flight for ever, so a process that continues after one gets a successor.
+    fn current_process(&mut self, process: Process, context: &mut Context) -> Process {
+        let Some(successor) = self.successors.get_mut(&process) else { return process };
+        *successor.get_or_insert_with(|| {
+            context
+                .assumptions
+                .add("info", "such an operation may take effect even after its process has continued");
+            context.labels.add_process(context.labels.name(process).to_string().into(), Some(process))
+        })
+    }
+
     /// Rejects a history in which only some operations name their lock. The others would form a separate lock.
     fn check_naming(&mut self, event: &Event) -> Result<()> {
         if event.kind == Kind::Ok && is_lock(&event.f) {
-            match (fields(event).map(|it| &it.lock), &event.key) {
-                (Some(Name::Text(_)), _) | (_, Some(_)) => self.naming[1] = Some(event.line),
-                (None | Some(Name::Int(0)), None) => self.naming[0] = Some(event.line),
+            match (fields(event).map(|fields| &fields.lock), &event.key) {
+                (Some(Name::Text(_)), _) | (_, Some(_)) => self.named_line = Some(event.line),
+                (None | Some(Name::Int(0)), None) => self.unnamed_line = Some(event.line),
                 _ => {}
             }
         }
-        let [Some(unnamed), Some(named)] = self.naming else { return Ok(()) };
+        let (Some(unnamed), Some(named)) = (self.unnamed_line, self.named_line) else { return Ok(()) };
         Err(Error::at(
             unnamed,
             format!("this operation names no lock, but that on line {named} does; add the name"),
@@ -99,9 +107,10 @@ fn identify(event: &mut Event, process: Process, context: &Context) {
     }
 }
 
+/// Returns the name of an event's lock, or `None` if it has the default name, 0.
 #[inline]
 fn lock(event: &Event) -> Option<&Name> {
-    fields(event).map(|it| &it.lock).filter(|name| !matches!(name, Name::Int(0)))
+    fields(event).map(|fields| &fields.lock).filter(|name| !matches!(name, Name::Int(0)))
 }
 
 #[inline]
@@ -117,10 +126,16 @@ fn reconcile(invocation: &mut Event, completion: &mut Event) -> Result<bool> {
         }
         completion.f = invocation.f.clone();
     }
-    let has_key =
-        share(invocation, completion, "key", |it| it.key.as_deref(), |it, key| it.key = Some(Box::new(key)))?;
+    let has_key = share(
+        invocation,
+        completion,
+        "key",
+        |event| event.key.as_deref(),
+        |event, key| event.key = Some(Box::new(key)),
+    )?;
     if !is_lock(&invocation.f) {
-        let [sent, returned] = [&invocation.value, &completion.value].map(|it| it.field("id").unwrap_or(it));
+        let [sent, returned] =
+            [&invocation.value, &completion.value].map(|value| value.field("id").unwrap_or(value));
         // A result of another type, such as `true`, is a status and not an echo of the argument.
         let is_echo = discriminant(sent) == discriminant(returned)
             && !matches!(returned, Value::Text(text) if text.eq_ignore_ascii_case("ok"));
@@ -130,9 +145,10 @@ fn reconcile(invocation: &mut Event, completion: &mut Event) -> Result<bool> {
         return Ok(has_key);
     }
     let has_lock =
-        share(invocation, completion, "lock", lock, |it, name| amend(it, |lock| lock.lock = name))?;
-    let has_owner =
-        share(invocation, completion, "owner", owner, |it, name| amend(it, |lock| lock.owner = Some(name)))?;
+        share(invocation, completion, "lock", lock, |event, name| amend(event, |lock| lock.lock = name))?;
+    let has_owner = share(invocation, completion, "owner", owner, |event, name| {
+        amend(event, |lock| lock.owner = Some(name))
+    })?;
     Ok(has_key || has_lock || has_owner)
 }
 

@@ -15,22 +15,26 @@ pub(super) fn read(line: &str, log: &mut Log) -> bool {
     let cycles = Vec::from_iter(cycles.take(2));
     let Some((cycle, rest)) = cycles.first() else { return false };
     let time_ns = rest.split_once("s ").and_then(|(uptime, _)| decimal_ns(uptime, Unit::Seconds));
+    // Each process numbers its collections from 1.
     if *cycle == 1 {
         log.start(FORMAT, time_ns);
     }
-    log.push(
-        FORMAT,
-        time_ns,
-        pauses(rest).filter(|_| cycles.len() == 1).map_or(Event::Unreadable, Event::Pauses),
-    );
+    // Two collections on one line are interleaved output, in which a duration could belong to either.
+    let pauses_ns = pauses(rest).filter(|_| cycles.len() == 1);
+    log.push(FORMAT, time_ns, pauses_ns.map_or(Event::Unreadable, Event::Pauses));
     true
 }
 
+/// Returns the two stop-the-world phases of a collection, in nanoseconds.
 fn pauses(text: &str) -> Option<Vec<i64>> {
-    let (_, phases) = text.split_once(" ms clock")?.0.rsplit_once(": ")?;
+    let (wall_clock, _) = text.split_once(" ms clock")?;
+    let (_, phases) = wall_clock.rsplit_once(": ")?;
     let [sweep_termination, _concurrent_mark, mark_termination] = Vec::from_iter(phases.split('+'))[..]
     else {
         return None;
     };
-    [sweep_termination, mark_termination].into_iter().map(|it| decimal_ns(it, Unit::Milliseconds)).collect()
+    [sweep_termination, mark_termination]
+        .into_iter()
+        .map(|phase| decimal_ns(phase, Unit::Milliseconds))
+        .collect()
 }

@@ -10,6 +10,7 @@ use crate::options::Unit;
 
 pub(super) const FORMAT: &str = "Java 8 log";
 
+/// The meaning of an opening bracket, judged by the words after it.
 #[derive(Clone, Copy, PartialEq)]
 enum Bracket {
     Collection,
@@ -25,7 +26,9 @@ struct Entry {
     time_ns: Option<i64>,
     /// The number of open brackets outside it.
     depth: usize,
+    /// The longest duration inside it. The pause cannot be shorter, so a smaller duration at its end is garbled.
     longest_phase_ns: i64,
+    /// Whether another collection has begun inside it, as happens if its closing bracket is missing.
     has_collections: bool,
     /// Whether it extends the last pause, as a histogram after a full collection does.
     is_sequel: bool,
@@ -33,8 +36,10 @@ struct Entry {
 
 #[derive(Default)]
 pub(super) struct Java8 {
+    /// The open brackets, outermost first.
     open: Vec<Bracket>,
     entry: Option<Entry>,
+    /// The duration of the last pause.
     last_ns: i64,
     /// Whether the next `[Times: …]` belongs to the last pause.
     awaits_times: bool,
@@ -43,6 +48,7 @@ pub(super) struct Java8 {
 impl Java8 {
     /// Reads a line, and returns whether it is part of a pause.
     pub fn read(&mut self, line: &str, log: &mut Log) -> bool {
+        // Each JVM begins its log with this banner.
         if pattern!(r"(?:Server|Client) VM \(.*\) for .* JRE ").is_match(line) {
             self.finish(log);
             log.start(FORMAT, None);
@@ -66,6 +72,7 @@ impl Java8 {
         is_read || self.entry.is_some()
     }
 
+    /// Opens the bracket between `before` and `text`.
     fn begin(&mut self, before: &str, text: &str, log: &Log) {
         let bracket = if pattern!(r"^(?:GC c|\w*CMS-c|C)oncurrent|^Preclean ").is_match(text) {
             self.awaits_times &= !pattern!(r"^\w*CMS-").is_match(text);
@@ -103,10 +110,10 @@ impl Java8 {
         let is_concurrent = self.open.pop() == Some(Bracket::Concurrent);
         let duration =
             pattern!(r", +([0-9]+[.,][0-9]+) (secs|ms) ?$").captures(text).filter(|_| !is_concurrent);
-        let is_seconds = duration.as_ref().is_some_and(|it| &it[2] == "secs");
+        let is_seconds = duration.as_ref().is_some_and(|captures| &captures[2] == "secs");
         let unit = if is_seconds { Unit::Seconds } else { Unit::Milliseconds };
-        let duration_ns = duration.and_then(|it| decimal_ns(&it[1], unit));
-        if let Some(entry) = self.entry.take_if(|it| it.depth == self.open.len()) {
+        let duration_ns = duration.and_then(|captures| decimal_ns(&captures[1], unit));
+        if let Some(entry) = self.entry.take_if(|entry| entry.depth == self.open.len()) {
             match duration_ns {
                 Some(ns) if ns >= entry.longest_phase_ns => {
                     self.last_ns = if entry.is_sequel { self.last_ns.saturating_add(ns) } else { ns };

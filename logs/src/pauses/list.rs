@@ -11,7 +11,9 @@ use crate::read::HEADER_ROWS;
 
 #[derive(Default)]
 pub(super) struct List {
+    /// The value of `--pause-unit`.
     given_unit: Option<Unit>,
+    /// The unit of bare numbers: that of the heading, or else the given one.
     unit: Option<Unit>,
     pub has_bare_numbers: bool,
     rows: usize,
@@ -37,11 +39,14 @@ impl List {
         self.durations_ns.is_empty()
     }
 
+    /// Reads the line with this one-based number.
     pub fn push(&mut self, number: u64, line: &str) {
         let line = line.trim_start_matches('\u{feff}');
         let text = if line.starts_with('#') { "" } else { line.split(" #").next().unwrap_or(line) };
-        let text = text.trim_matches(|it: char| it.is_whitespace() || it == '"' || DELIMITERS.contains(&it));
-        // Concatenated files repeat the header.
+        let text = text.trim_matches(|character: char| {
+            character.is_whitespace() || character == '"' || DELIMITERS.contains(&character)
+        });
+        // Concatenated files repeat the header, and a file for Excel may name its delimiter, as in `sep=;`.
         if text.is_empty()
             || self.header.as_deref() == Some(text)
             || pattern!("^(?i-u:sep)=.?$").is_match(text)
@@ -49,8 +54,10 @@ impl List {
             return;
         }
         self.rows += 1;
-        let has_digit = text.contains(|it: char| it.is_ascii_digit());
-        let is_number = has_digit && text.chars().filter(|it| it.is_alphabetic()).count() <= "seconds".len();
+        let has_digit = text.contains(|character: char| character.is_ascii_digit());
+        // A number may have as many letters as a spelt-out unit.
+        let letters = text.chars().filter(|character| character.is_alphabetic()).count();
+        let is_number = has_digit && letters <= "seconds".len();
         self.has_numbers |= is_number;
         let may_be_header = self.rows <= HEADER_ROWS && self.is_empty() && !text.starts_with('[');
         let read = if may_be_header && let Some(read) = self.read_header(line, text) {
@@ -147,7 +154,7 @@ impl List {
             ))),
             _ => Ok(Pauses {
                 durations_ns: self.durations_ns,
-                period_ns: self.columns.and_then(|it| it.period_ns()).ok_or(
+                period_ns: self.columns.and_then(|columns| columns.period_ns()).ok_or(
                     "the period is unknown without a `timestamp` column of ISO 8601 or epoch times"
                         .to_owned(),
                 ),

@@ -33,6 +33,7 @@ pub(super) enum Event {
     Other,
 }
 
+/// The pauses of one file so far. The readers of all formats report to it.
 #[derive(Default)]
 pub(super) struct Log {
     /// The number of the line that is being read.
@@ -49,6 +50,7 @@ pub(super) struct Log {
     slack_ns: i64,
     /// The running time, if any pause has a timestamp.
     period_ns: Option<i64>,
+    /// The timestamp up to which `period_ns` covers the current process.
     last_ns: Option<i64>,
     /// The time by which the last pause outlasts its stamp.
     overhang_ns: i64,
@@ -78,13 +80,14 @@ impl Log {
         self.period_ns = self.period_ns.map(|ns| ns.saturating_add(overhang_ns));
     }
 
+    /// Records that the pause on `line` cannot be read. Skipping it could hide the longest pause.
     pub fn reject(&mut self, line: u64, cause: &str) {
         self.error.get_or_insert_with(|| unreadable(line, cause));
     }
 
     /// Rejects the current line unless the log has a pause that is long enough to include it.
     pub fn reject_if_longest(&mut self, ns: i64, cause: &str) {
-        if self.suspect.as_ref().is_none_or(|it| it.0 < ns) {
+        if self.suspect.as_ref().is_none_or(|(longest_ns, _)| *longest_ns < ns) {
             self.suspect = Some((ns, unreadable(self.line, cause)));
         }
     }
@@ -96,6 +99,7 @@ impl Log {
         self.overhang_ns = time_ns.map_or(self.overhang_ns, |_| duration_ns);
     }
 
+    /// Adds a record whose stamp, if it has one, is that of its end.
     pub fn push(&mut self, format: &'static str, time_ns: Option<i64>, event: Event) {
         self.format = Some(format);
         // The first pause of a rotated file began before its stamp.
@@ -134,6 +138,7 @@ impl Log {
         }
     }
 
+    /// Extends the running time to the timestamp `now_ns`.
     fn advance(&mut self, now_ns: i64) {
         let last_ns = *self.last_ns.get_or_insert(now_ns);
         // A garbled line may have kept only one of its two stamps. The uptime takes over from a date.
@@ -149,6 +154,7 @@ impl Log {
         self.period_ns = Some(self.period_ns.unwrap_or(0).saturating_add(elapsed_ns));
     }
 
+    /// Adds a safepoint in place of the latest pauses that fit into it, which would otherwise count twice.
     fn push_safepoint(&mut self, total_ns: i64) {
         // The collector reads another clock, so its pauses may exceed the total a little.
         let slack_ns = std::mem::take(&mut self.slack_ns) + total_ns / 100 + ROUNDING_NS;
@@ -164,9 +170,10 @@ impl Log {
 
     pub fn finish(mut self) -> Result<Pauses> {
         self.end_process();
-        let suspect =
-            self.suspect.filter(|(ns, _)| self.durations_ns.iter().all(|it| it + ROUNDING_NS < *ns));
-        if let Some(error) = self.error.or(suspect.map(|it| it.1)) {
+        let exceeds_every_pause =
+            |ns: i64| self.durations_ns.iter().all(|pause_ns| pause_ns + ROUNDING_NS < ns);
+        let suspect = self.suspect.filter(|(ns, _)| exceeds_every_pause(*ns));
+        if let Some(error) = self.error.or(suspect.map(|(_, error)| error)) {
             return Err(error);
         }
         if self.durations_ns.is_empty() {

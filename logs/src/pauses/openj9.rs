@@ -20,8 +20,8 @@ impl OpenJ9 {
         let elements =
             pattern!(r"(?:<|\\u003c)(initialized|exclusive-start|response-info|exclusive-end) ([^<>]*)");
         let mut is_read = false;
-        for (_, [name, attributes]) in elements.captures_iter(line).map(|it| it.extract()) {
-            let value = |key| Some(attributes.split_once(key)?.1.split('"').nth(1)?.trim_end_matches('\\'));
+        for (_, [name, attributes]) in elements.captures_iter(line).map(|captures| captures.extract()) {
+            let value = |key| attribute(attributes, key);
             let duration_ns = |key| decimal_ns(value(key)?, Unit::Milliseconds);
             is_read = true;
             match name {
@@ -30,13 +30,21 @@ impl OpenJ9 {
                 "response-info" => self.response_ns = duration_ns("timems").unwrap_or(0),
                 _ => {
                     let response_ns = std::mem::take(&mut self.response_ns);
+                    // An element without its closing `/` is cut off, perhaps within the number.
                     let pause = duration_ns("durationms").filter(|_| attributes.contains('/'));
                     let event = pause
                         .map_or(Event::Unreadable, |ns| Event::Pauses(vec![ns.saturating_add(response_ns)]));
-                    log.push(FORMAT, value("timestamp").and_then(date).map(|it| it.0), event);
+                    let time_ns = value("timestamp").and_then(date).map(|(ns, _)| ns);
+                    log.push(FORMAT, time_ns, event);
                 }
             }
         }
         is_read
     }
+}
+
+/// Returns the quoted value after `key`, without the backslash of an escaped closing quote.
+fn attribute<'a>(attributes: &'a str, key: &str) -> Option<&'a str> {
+    let (_, rest) = attributes.split_once(key)?;
+    Some(rest.split('"').nth(1)?.trim_end_matches('\\'))
 }

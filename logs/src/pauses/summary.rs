@@ -15,8 +15,9 @@ pub(super) fn snake_case(name: &str) -> String {
 
 /// Returns whether a name in snake case is that of a statistic other than the maximum.
 pub(super) fn is_statistic(name: &str) -> bool {
+    // Quantile 1 is the maximum, and the `min` of `5min` or `per_min` is a minute.
     let name = pattern!(r#"quantile="*1(?:\.0+)?(?:["},]|$)|[0-9] ?min|per.min"#).replace_all(name, " ");
-    name.split(|it: char| !it.is_alphanumeric()).any(|word| {
+    name.split(|character: char| !character.is_alphanumeric()).any(|word| {
         pattern!(
             r"^(?:avg|average|mean|median|min|minimum|stddev|p[0-9]+|[0-9]+(?:th|p)|[0-9a-z]*(?:quantile|percentile)s?|pctl?[0-9]*|bucket|i?rate|increase|sum|count|counter|cum|cumulative|accumulated)$"
         )
@@ -26,11 +27,16 @@ pub(super) fn is_statistic(name: &str) -> bool {
 
 /// The values of each series in a list, with their times.
 #[derive(Default)]
-pub(super) struct Series(BTreeMap<String, Vec<(Option<i64>, i64)>>);
+pub(super) struct Series(BTreeMap<String, Vec<Sample>>);
+
+struct Sample {
+    time_ns: Option<i64>,
+    value_ns: i64,
+}
 
 impl Series {
     pub fn push(&mut self, labels: String, time_ns: Option<i64>, value_ns: i64) {
-        self.0.entry(labels).or_default().push((time_ns, value_ns));
+        self.0.entry(labels).or_default().push(Sample { time_ns, value_ns });
     }
 
     /// Returns whether the values grow like a counter, which falls only at a restart.
@@ -38,13 +44,16 @@ impl Series {
     /// A `total` may also be that of one pause's phases, but then it falls about as often as it rises.
     pub fn is_counter(&mut self, heading: &str) -> bool {
         let (mut rises, mut falls, mut has_times) = (0, 0, true);
-        for values in self.0.values_mut() {
-            has_times &= values.iter().all(|it| it.0.is_some());
-            values.sort_by_key(|it| it.0);
-            // A list without times, or with equal ones, may be sorted by duration.
-            for pair in values.windows(2).filter(|it| it[0].0.is_none() || it[0].0 != it[1].0) {
-                rises += usize::from(pair[0].1 < pair[1].1);
-                falls += usize::from(pair[0].1 > pair[1].1);
+        for samples in self.0.values_mut() {
+            has_times &= samples.iter().all(|sample| sample.time_ns.is_some());
+            samples.sort_by_key(|sample| sample.time_ns);
+            for pair in samples.windows(2) {
+                let (earlier, later) = (&pair[0], &pair[1]);
+                // A list without times, or with equal ones, may be sorted by duration.
+                if earlier.time_ns.is_none() || earlier.time_ns != later.time_ns {
+                    rises += usize::from(earlier.value_ns < later.value_ns);
+                    falls += usize::from(earlier.value_ns > later.value_ns);
+                }
             }
         }
         if heading.contains("total") { rises >= 3 * falls } else { has_times && rises >= RISES * (falls + 1) }

@@ -10,7 +10,7 @@ const SHORTEST_NS: i64 = 1_000_000;
 /// Rejects a line that no reader has used, if it seems to say that a runtime stopped for some time.
 pub(super) fn guard(line: &str, log: &mut Log) {
     let Some(ns) = pause_ns(line).filter(|ns| *ns >= SHORTEST_NS) else { return };
-    let quoted = String::from_iter(line.trim().chars().filter(|it| !it.is_control()).take(120));
+    let quoted = String::from_iter(line.trim().chars().filter(|character| !character.is_control()).take(120));
     let cause = format!("`{quoted}` looks like a pause, but its format is unknown");
     // A phase of a collection, or a bare duration, may be part of a pause that is counted.
     if pattern!(r"GC\([0-9]+\) |parallelism: |^\s*[0-9.]+ ?[a-z]+\s*$").is_match(line) {
@@ -20,6 +20,7 @@ pub(super) fn guard(line: &str, log: &mut Log) {
     }
 }
 
+/// Returns the longest duration in a line that has words for both a stop and a runtime, or is only a duration.
 fn pause_ns(line: &str) -> Option<i64> {
     let stop = pattern!(
         r"(?i-u)pause|stopped|stop[ _-]the[ _-]world|\bstw\b|safepoint|full[ _]?gc|suspen|halted|froze|\d[KMG]B?->\d"
@@ -34,7 +35,8 @@ fn pause_ns(line: &str) -> Option<i64> {
     );
     let is_bare = pattern!(r"^\s*[0-9.]+ ?[a-z]+\s*$").is_match(line);
     let line = other.split(line).next()?;
-    (is_bare || (stop.is_match(line) && runtime.is_match(line))).then(|| durations_ns(line).max())?
+    let is_pause = is_bare || (stop.is_match(line) && runtime.is_match(line));
+    if is_pause { durations_ns(line).max() } else { None }
 }
 
 /// Finds numbers with a unit, as in `25 ms` or `pause_ms=25`, except for the uptime in `[0.5s]`.
@@ -42,13 +44,13 @@ fn durations_ns(line: &str) -> impl Iterator<Item = i64> {
     let durations = pattern!(
         r#"\[[0-9.,]+[mn]?s *\]|(?<n>[0-9]+(?:[.,][0-9]+)?) ?(?<u>[mnuµ]?s|(?:milli|micro|nano|m)?sec(?:ond)?s?|millis)(?-u:\b)|(?:[^A-Za-z]|time|duration|pause|Time|Duration|Pause)(?i-u:(?<key>ms|millis|seconds))[\\"]*[=:][ \\"]*(?<value>[0-9.]+)"#
     );
-    durations.captures_iter(line).filter_map(|it| {
-        let unit = match it.name("u").or(it.name("key"))?.as_str().to_lowercase() {
+    durations.captures_iter(line).filter_map(|captures| {
+        let unit = match captures.name("u").or(captures.name("key"))?.as_str().to_lowercase() {
             unit if unit.starts_with('s') => Unit::Seconds,
             unit if unit.starts_with('n') => Unit::Nanoseconds,
             unit if unit.starts_with(['u', 'µ']) || unit.starts_with("micro") => Unit::Microseconds,
             _ => Unit::Milliseconds,
         };
-        decimal_ns(it.name("n").or(it.name("value"))?.as_str(), unit)
+        decimal_ns(captures.name("n").or(captures.name("value"))?.as_str(), unit)
     })
 }

@@ -135,7 +135,7 @@ pub(super) fn is_word(value: &str) -> bool {
 fn is_record_name(value: &str) -> bool {
     value.split(|character: char| !character.is_alphanumeric()).all(|part| {
         part.is_empty()
-            || is_word(part.trim_end_matches(|it: char| it.is_ascii_digit()))
+            || is_word(part.trim_end_matches(|character: char| character.is_ascii_digit()))
             || part.parse::<u64>().is_ok()
     })
 }

@@ -14,7 +14,7 @@ const PART_LENGTH_MIN: usize = 4;
 /// The characters that join words into the name of a file or a table.
 const JOINERS: [char; 4] = ['.', '_', '-', '/'];
 
-/// Takes each value with its name.
+/// Returns the occurrences in `text` of the `known` values, each of which maps to its name.
 pub(super) fn spans(text: &str, known: &BTreeMap<String, String>) -> Vec<Span> {
     let mut spans = Vec::new();
     for (start, character) in text.char_indices() {

@@ -44,8 +44,11 @@ impl<'s> Placeholders<'s> {
             return variable.clone();
         }
         // If the secret came from the environment, the command works as it is.
-        let inherited =
-            self.secrets.known.get(value).filter(|name| std::env::var(name).is_ok_and(|it| it == value));
+        let inherited = self
+            .secrets
+            .known
+            .get(value)
+            .filter(|name| std::env::var(name).is_ok_and(|current| current == value));
         let stem = words(inherited.map_or(name, String::as_str)).join("_").to_uppercase();
         let stem = if stem.starts_with(char::is_alphabetic) { stem } else { format!("SECRET_{stem}") };
         // A variable that is set to something else would silently supply another secret, perhaps a real one.

@@ -201,7 +201,8 @@ fn a_later_text_reveals_the_secret_of_an_earlier_one() {
 fn each_secret_of_a_command_gets_one_variable() {
     let secrets = Secrets::default();
     let mut placeholders = Placeholders::new(&secrets, |text| format!("'{text}'"));
-    let quoted = ["A_SECRET=x1 ./job --a-secret y2", "X-Auth: x1", "plain"].map(|it| placeholders.quote(it));
+    let quoted = ["A_SECRET=x1 ./job --a-secret y2", "X-Auth: x1", "plain"]
+        .map(|argument| placeholders.quote(argument));
     assert_eq!(
         quoted,
         [r#"'A_SECRET='"$A_SECRET"' ./job --a-secret '"$A_SECRET_2""#, r#"'X-Auth: '"$A_SECRET""#, "'plain'"]

@@ -40,7 +40,8 @@ impl<'a> RawUrl<'a> {
         self.password().map_or(self.standard_location(), after)
     }
 
-    /// Returns the same as a standard parser reads it, for which a `/` or `?` cannot be part of the login.
+    /// Returns the text from the host onwards as a standard parser reads it, for which a `/` or `?` cannot be part of
+    /// the login.
     pub fn standard_location(&self) -> &'a str {
         let authority = self.rest.split(['/', '?']).next().unwrap_or_default();
         &self.rest[authority.rfind('@').map_or(0, |at| at + 1)..]

@@ -119,7 +119,7 @@ impl Orders for Register {
         is_before: &dyn Fn(usize, usize) -> bool,
     ) -> Vec<OrderingEdge> {
         let actions: Vec<Option<Access>> =
-            operations.iter().map(|it| self.action(it).ok().flatten()).collect();
+            operations.iter().map(|operation| self.action(operation).ok().flatten()).collect();
         let written = |index: usize| match &actions[index] {
             Some(Access::Write(value) | Access::Cas(_, value)) => Some(value),
             _ => None,

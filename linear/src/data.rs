@@ -134,10 +134,11 @@ impl Account {
 
 /// Returns the initial balance that the first successful read of a ledger implies, if there is such a read.
 pub fn opening_balance(operations: &[Operation]) -> Option<i64> {
-    let read = &operations.iter().filter(|it| it.f == F::Read).find_map(|it| it.outcome.as_ref())?.value;
+    let mut reads = operations.iter().filter(|operation| operation.f == F::Read);
+    let read = &reads.find_map(|operation| operation.outcome.as_ref())?.value;
     let integer = |value: &Value| if let Value::Int(number) = value { Some(*number) } else { None };
-    let amounts =
-        operations.iter().filter_map(|it| Some((it.input.field("id")?, integer(it.input.field("amount")?)?)));
+    let inputs = operations.iter().map(|operation| &operation.input);
+    let amounts = inputs.filter_map(|debit| Some((debit.field("id")?, integer(debit.field("amount")?)?)));
     let amounts: BTreeMap<&Value, i64> = amounts.collect();
     let mut booked = read.field("debits")?.items().iter().filter_map(|id| amounts.get(id).copied());
     booked.try_fold(integer(read.field("balance")?)?, i64::checked_add)

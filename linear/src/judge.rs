@@ -225,7 +225,7 @@ pub fn judge_operations(
         return Ok(Judgement::of_leases(findings.map_err(BadHistory::Other)?, events, options));
     }
     let verdict = Decider { options, settings, operations }.decide(model)?;
-    let answered = operations.iter().filter(|it| it.outcome.is_some()).count() as u64;
+    let answered = operations.iter().filter(|operation| operation.outcome.is_some()).count() as u64;
     Ok(Judgement { model: options.label(model), events, answered, ttl_ns: None, verdict }.reject_vacuous())
 }
 
@@ -246,10 +246,13 @@ pub fn judge_leases<I: Iterator<Item = Event>>(
         &mut |visit| {
             let mut in_flight = InFlight::default();
             for event in open() {
-                in_flight.push(event)?.into_iter().for_each(|it| visit(it.invoked.index, &it));
+                in_flight
+                    .push(event)?
+                    .into_iter()
+                    .for_each(|operation| visit(operation.invoked.index, &operation));
             }
             events = in_flight.events();
-            in_flight.finish().iter().for_each(|it| visit(it.invoked.index, it));
+            in_flight.finish().iter().for_each(|operation| visit(operation.invoked.index, operation));
             Ok(())
         },
         options.ttl_ns,

@@ -121,7 +121,7 @@ impl InFlight {
     pub(crate) fn finish(self) -> Vec<Operation> {
         let mut operations: Vec<Operation> =
             self.pending.into_values().map(|(operation, _)| operation).collect();
-        operations.sort_unstable_by_key(|it| it.invoked.index);
+        operations.sort_unstable_by_key(|operation| operation.invoked.index);
         operations
     }
 }
@@ -153,7 +153,7 @@ impl Pairing {
     pub fn finish(mut self) -> Vec<Operation> {
         self.operations.extend(self.in_flight.finish());
         // Operations are large, so this sorts their keys and then moves each once.
-        self.operations.sort_by_cached_key(|it| it.invoked.index);
+        self.operations.sort_by_cached_key(|operation| operation.invoked.index);
         self.operations
     }
 }

@@ -24,11 +24,12 @@ pub fn shrink<M: Model>(model: &M, operations: &[Operation], last: usize, budget
     let deadline = Instant::now() + budget.time;
     let (part, end) =
         (model.part(&operations[last]), operations[last].outcome.as_ref().map(|outcome| outcome.at));
-    let partition =
-        operations.iter().filter(|it| model.part(it) == part && end.is_none_or(|end| it.invoked < end));
+    let partition = operations
+        .iter()
+        .filter(|operation| model.part(operation) == part && end.is_none_or(|end| operation.invoked < end));
     // An operation still in flight at `end` may already have taken effect. Dropping it could create a
     // violation, so it becomes indeterminate instead.
-    let mut remaining: Vec<Operation> = partition.map(|it| truncate(it, end)).collect();
+    let mut remaining: Vec<Operation> = partition.map(|operation| truncate(operation, end)).collect();
     let check = |operations: &[Operation]| {
         let budget = Budget { time: deadline.saturating_duration_since(Instant::now()), ..budget };
         check(model, operations, budget)

@@ -166,8 +166,11 @@ mod tests {
 
     /// Returns the sorted names of the crate-visible functions in `source`.
     fn exported(source: &str) -> Vec<&str> {
-        let mut names: Vec<_> =
-            source.split("pub(crate) fn ").skip(1).filter_map(|it| it.split(['(', '<']).next()).collect();
+        let mut names: Vec<_> = source
+            .split("pub(crate) fn ")
+            .skip(1)
+            .filter_map(|signature| signature.split(['(', '<']).next())
+            .collect();
         names.sort_unstable();
         names
     }

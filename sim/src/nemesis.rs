@@ -211,7 +211,7 @@ impl Nemesis {
             let pinned = |target: &Target, taken: Option<NodeId>| {
                 let Target::Role(role) = target else { return None };
                 let mut ends = std::iter::once(node).chain(receiver);
-                ends.find(|it| Some(*it) != taken && roles.has_role(*it, role))
+                ends.find(|end| Some(*end) != taken && roles.has_role(*end, role))
             };
             state.phase = Phase::Triggered;
             state.trigger = pinned(&state.fault.target, None);

@@ -136,8 +136,8 @@ impl<'p, const W: usize> Search<'p, W> {
     }
 
     pub(super) fn close_slot(&mut self, slot: usize) {
-        self.reads.retain(|it| it.slot != slot);
-        self.writes.retain(|it| it.slot != slot);
+        self.reads.retain(|read| read.slot != slot);
+        self.writes.retain(|write| write.slot != slot);
     }
 
     /// Fills `next` with the configurations in which `completed` is linearized. Returns `None` if that takes

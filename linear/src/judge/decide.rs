@@ -53,7 +53,7 @@ impl Decider<'_> {
         let register = Register { initial: self.options.initial.clone() };
         let is_strict = self.settings.strict_nil_reads;
         match model {
-            "register" if self.operations.iter().any(|it| it.f == F::Cas) => {
+            "register" if self.operations.iter().any(|operation| operation.f == F::Cas) => {
                 Err(BadHistory::Other("the history contains a cas: is it a cas-register?".to_owned()))
             }
             "register" | "cas-register" if is_strict => self.search(&StrictNil(register), |_| Vec::new()),
@@ -87,11 +87,13 @@ impl Decider<'_> {
         &self,
         check: impl Fn(&[Operation]) -> Result<Account, String>,
     ) -> Result<Account, BadHistory> {
-        if self.operations.iter().all(|it| it.key == Value::Nil) {
+        if self.operations.iter().all(|operation| operation.key == Value::Nil) {
             return check(self.operations).map_err(BadHistory::Other);
         }
         let mut keys: BTreeMap<&Value, Vec<Operation>> = BTreeMap::new();
-        self.operations.iter().for_each(|it| keys.entry(&it.key).or_default().push(it.clone()));
+        for operation in self.operations {
+            keys.entry(&operation.key).or_default().push(operation.clone());
+        }
         let mut total = Account::default();
         for operations in keys.values() {
             total.absorb(check(operations).map_err(BadHistory::Other)?);

@@ -12,7 +12,7 @@ use crate::models::LockOp;
 ///
 /// The caller may leave out whole clients, because removing a client keeps a legal history legal.
 pub(super) fn starting_at(from_ns: i64, mut requests: Vec<Request>) -> Vec<Request> {
-    requests.sort_unstable_by_key(|it| it.invoked_ns);
+    requests.sort_unstable_by_key(|request| request.invoked_ns);
     // For each client, the time by which its omitted acquires have taken effect, and the time by which a later one
     // has. Until then, a renewal may belong to a lease that the excerpt lacks.
     let mut clients: FxHashMap<u32, [i64; 2]> = FxHashMap::default();
@@ -33,7 +33,7 @@ pub(super) fn starting_at(from_ns: i64, mut requests: Vec<Request>) -> Vec<Reque
         true
     });
     // A renewal without a TTL could end a lease at once, which `without_repeats` rules out.
-    let has_ttls = requests.iter().all(|it| it.op != LockOp::Renew || it.ttl_ns > 0);
+    let has_ttls = requests.iter().all(|request| request.op != LockOp::Renew || request.ttl_ns > 0);
     if has_ttls { without_repeats(requests) } else { requests }
 }
 
@@ -42,8 +42,8 @@ pub(super) fn starting_at(from_ns: i64, mut requests: Vec<Request>) -> Vec<Reque
 /// Only the last turn can outlast the instant. It has the highest token or else, at best, the shortest TTL. Each of the
 /// others needs a release that covers the instant, and one of them can stand in for all as the place for renewals.
 fn without_repeats(requests: Vec<Request>) -> Vec<Request> {
-    let releases = requests.iter().filter(|it| it.op == LockOp::Release);
-    let named: FxHashSet<i64> = releases.filter_map(|it| it.token).collect();
+    let releases = requests.iter().filter(|request| request.op == LockOp::Release);
+    let named: FxHashSet<i64> = releases.filter_map(|release| release.token).collect();
     let (mut instant, mut kept): (Vec<_>, Vec<_>) = requests.into_iter().partition(|request| {
         request.invoked_ns == request.completed_ns
             && (request.op != LockOp::Release || request.token.is_none())

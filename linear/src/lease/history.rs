@@ -95,11 +95,13 @@ fn describe<E>(
     })?;
     let [Some(first), Some(second)] = found else { return Ok(None) };
     let mut grants = [grant(requests[0], &first), grant(blocked, &second)];
-    let mut latest = requests.map(|it| it.operation);
+    let mut latest = requests.map(|request| request.operation);
     if has_renewals {
         replay(&mut |id, operation| {
-            let is_earlier =
-                operation.outcome.as_ref().is_some_and(|it| it.at.time_ns < Some(blocked.completed_ns));
+            let is_earlier = operation
+                .outcome
+                .as_ref()
+                .is_some_and(|outcome| outcome.at.time_ns < Some(blocked.completed_ns));
             if operation.f != F::Renew || !is_earlier {
                 return;
             }

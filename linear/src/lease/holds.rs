@@ -35,10 +35,15 @@ struct Client {
 /// Sets [`Request::hold`] for each acquire and renewal. Reorders the requests.
 pub(super) fn rank(requests: &mut [Request]) {
     // A hold certainly lasts from the completion of its acquire to the invocation of its release.
-    let time = |it: &Request| {
-        if it.is_required() && it.op == LockOp::Acquire { it.completed_ns } else { it.invoked_ns }
+    let time = |request: &Request| {
+        if request.is_required() && request.op == LockOp::Acquire {
+            request.completed_ns
+        } else {
+            request.invoked_ns
+        }
     };
-    requests.sort_unstable_by_key(|it| (time(it), it.op as u8, it.token, it.operation));
+    requests
+        .sort_unstable_by_key(|request| (time(request), request.op as u8, request.token, request.operation));
     let mut holds =
         vec![Hold { granted_ns: i64::MIN, token: 0, length: Length::Instant, operation: 0, number: 0 }];
     let mut clients: FxHashMap<u32, Client> = FxHashMap::default();

@@ -55,14 +55,18 @@ impl Requests {
         default_ttl_ns: Option<i64>,
     ) -> Result<Request, String> {
         let (line, outcome) = (operation.invoked.line, operation.outcome.as_ref());
-        let valid = outcome.iter().map(|it| &it.value).chain([&operation.input]).try_for_each(validate_value);
+        let valid = outcome
+            .iter()
+            .map(|outcome| &outcome.value)
+            .chain([&operation.input])
+            .try_for_each(validate_value);
         let op = valid.and_then(|()| lock_op(&operation.f)).map_err(|why| format!("line {line}: {why}"))?;
         let time = |at: Moment| {
             let ns = at.time_ns.ok_or_else(|| format!("line {}: a lease needs a `time`", at.line));
             ns.map(|ns| ns.min(NEVER - 1))
         };
         let invoked_ns = time(operation.invoked)?;
-        let completed_ns = outcome.map_or(Ok(NEVER), |it| time(it.at))?.max(invoked_ns);
+        let completed_ns = outcome.map_or(Ok(NEVER), |outcome| time(outcome.at))?.max(invoked_ns);
         let lock = lock_of(operation);
         let (ttl_ns, token) = match (op, &operation.input) {
             (LockOp::Acquire, _) => (lock.ttl_ns.or(default_ttl_ns), outcome.and(lock.token)),

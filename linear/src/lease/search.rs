@@ -32,7 +32,7 @@ pub(super) struct Config {
 
 /// The limits of the search of an excerpt.
 #[derive(Clone, Copy)]
-struct Trial {
+struct ExcerptLimits {
     /// Requests that complete later need not take effect.
     until_ns: i64,
     steps: usize,
@@ -66,7 +66,7 @@ pub(super) fn run(requests: &mut [Request], config: Config) -> Option<Conflict> 
     search(requests, config, None)
 }
 
-fn search(requests: &mut [Request], config: Config, trial: Option<Trial>) -> Option<Conflict> {
+fn search(requests: &mut [Request], config: Config, excerpt: Option<ExcerptLimits>) -> Option<Conflict> {
     let Some(memory) = config.memory.checked_sub(requests.len() * INDEX_BYTES) else {
         return Some(Conflict {
             holder: None,
@@ -90,19 +90,19 @@ fn search(requests: &mut [Request], config: Config, trial: Option<Trial>) -> Opt
         failed_bytes: 0,
         steps: 0,
     }
-    .explore(trial)
+    .explore(excerpt)
 }
 
 impl Search<'_> {
-    fn explore(mut self, trial: Option<Trial>) -> Option<Conflict> {
-        let until_ns = trial.map_or(NEVER, |it| it.until_ns);
+    fn explore(mut self, excerpt: Option<ExcerptLimits>) -> Option<Conflict> {
+        let until_ns = excerpt.map_or(NEVER, |limits| limits.until_ns);
         let (mut stalled, mut patience, mut unchecked) = (0, FIRST_STALL, 0);
         while let Some(mut frame) = self.stack.pop() {
             let before = self.steps;
             let Some((index, (state, used))) = self.next_successor(&mut frame) else {
                 self.give_up(frame);
                 (stalled, unchecked) = (stalled + self.steps - before, unchecked + self.steps - before);
-                if stalled >= patience && trial.is_none() {
+                if stalled >= patience && excerpt.is_none() {
                     patience = 2 * stalled;
                     if let conflict @ Some(_) = self.try_excerpts(stalled + EXCERPT_STEPS) {
                         return conflict;
@@ -137,7 +137,7 @@ impl Search<'_> {
             if self.bytes() > self.config.memory {
                 return Some(self.conflict(Some(ExhaustedLimit::Memory)));
             }
-            if trial.is_some_and(|it| self.steps > it.steps) {
+            if excerpt.is_some_and(|limits| self.steps > limits.steps) {
                 return Some(self.conflict(Some(ExhaustedLimit::Time)));
             }
         }
@@ -209,8 +209,9 @@ impl Search<'_> {
     fn try_excerpts(&self, steps: usize) -> Option<Conflict> {
         let (timeline, (due, state)) = (&self.timeline, self.furthest);
         let (blocked, rival) = (timeline.get(due), self.rival().unwrap_or(due));
-        let (trial, obstacle) = (Trial { until_ns: blocked.completed_ns, steps }, timeline.get(rival));
-        let end = timeline.invoked_by(trial.until_ns.max(obstacle.invoked_ns));
+        let (limits, obstacle) =
+            (ExcerptLimits { until_ns: blocked.completed_ns, steps }, timeline.get(rival));
+        let end = timeline.invoked_by(limits.until_ns.max(obstacle.invoked_ns));
         let pair = [blocked.client, obstacle.client];
         let last = rival.min(due).min(state.holder.unwrap_or(due));
         for is_pair in [true, false] {
@@ -230,7 +231,7 @@ impl Search<'_> {
                     .chain(indeterminate)
                     .filter(|request| !is_pair || pair.contains(&request.client));
                 let mut requests = excerpt::starting_at(from_ns, chosen.copied().collect());
-                match search(&mut requests, Config { memory, ..self.config }, Some(trial)) {
+                match search(&mut requests, Config { memory, ..self.config }, Some(limits)) {
                     None if first > 0 => reach = 4 * reach + 4,
                     // An excerpt can only refute the history. If none does, the full search continues.
                     Some(conflict) if conflict.exhausted.is_none() => return Some(conflict),

@@ -52,8 +52,10 @@ pub(super) struct Timeline<'r> {
 
 impl<'r> Timeline<'r> {
     pub(super) fn new(requests: &'r mut [Request]) -> Self {
-        requests.sort_unstable_by_key(|it| {
-            (it.completed_ns, if it.is_acknowledged() { it.hold.into() } else { it.invoked_ns }, it.operation)
+        requests.sort_unstable_by_key(|request| {
+            let tie_breaker =
+                if request.is_acknowledged() { request.hold.into() } else { request.invoked_ns };
+            (request.completed_ns, tie_breaker, request.operation)
         });
         let acknowledged = requests.partition_point(Request::is_acknowledged);
         let indexed = || (0..requests.len() as u32).zip(&*requests);
@@ -72,13 +74,13 @@ impl<'r> Timeline<'r> {
             };
             next_renewal[index as usize] = next.unwrap_or(0);
         }
-        let renewals = requests[acknowledged..].iter().filter(|it| it.op == LockOp::Renew);
+        let renewals = requests[acknowledged..].iter().filter(|request| request.op == LockOp::Renew);
         let mut timeline = Timeline {
             requests,
             acknowledged,
             by_token,
             next_renewal,
-            shortest_ns: renewals.map(|it| it.ttl_ns).min().unwrap_or(NEVER),
+            shortest_ns: renewals.map(|renewal| renewal.ttl_ns).min().unwrap_or(NEVER),
             done: BTreeSet::new(),
             required: indexed()
                 .filter(|(_, request)| request.is_required())
@@ -167,7 +169,7 @@ impl<'r> Timeline<'r> {
         while end < later.len() && later[end].completed_ns < now_ns {
             end *= 2;
         }
-        from + later[..end.min(later.len())].partition_point(|it| it.completed_ns < now_ns) as u32
+        from + later[..end.min(later.len())].partition_point(|request| request.completed_ns < now_ns) as u32
     }
 
     /// Returns the number of acknowledged requests up to the last one that was invoked by `by_ns`.

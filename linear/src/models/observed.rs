@@ -31,7 +31,7 @@ impl ObservedKeyValue {
     /// Identifies a string by the first result that it begins, and its length.
     fn find(&self, (first, length): (usize, usize), suffix: &str) -> Option<(usize, usize)> {
         let (prefix, later) = (&self.results.get(first)?[..length], &self.results[first..]);
-        let is_before = |it: &Arc<str>| it.strip_prefix(prefix).is_some_and(|rest| rest < suffix);
+        let is_before = |result: &Arc<str>| result.strip_prefix(prefix).is_some_and(|rest| rest < suffix);
         let offset = if is_before(&later[0]) { later.partition_point(is_before) } else { 0 };
         let is_found = later.get(offset)?.strip_prefix(prefix)?.starts_with(suffix);
         is_found.then_some((first + offset, length + suffix.len()))

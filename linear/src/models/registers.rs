@@ -58,7 +58,7 @@ impl Model for Register {
     }
 
     fn units(&self, operations: &[Operation]) -> Vec<Vec<usize>> {
-        register_units(operations, &|it| self.action(it).ok().flatten())
+        register_units(operations, &|operation| self.action(operation).ok().flatten())
     }
 
     fn tell(&self, state: &Value) -> String {
@@ -73,7 +73,8 @@ pub(super) fn register_units(
 ) -> Vec<Vec<usize>> {
     let actions: Vec<_> = operations.iter().map(action).collect();
     let is_seen = |value: &Value| {
-        let sees = |it: &Access| matches!(it, Access::Read(seen) | Access::Cas(seen, _) if seen == value);
+        let sees =
+            |access: &Access| matches!(access, Access::Read(seen) | Access::Cas(seen, _) if seen == value);
         actions.iter().flatten().any(sees)
     };
     let is_removable = |index: &usize| match &actions[*index] {
@@ -105,7 +106,8 @@ pub(super) fn register_units(
         (is_hidden && !prefix.is_empty()).then_some(prefix)
     };
     // Keep the write that the last operation observed, because the counterexample is about that value.
-    let last = (0..operations.len()).max_by_key(|index| operations[*index].outcome.as_ref().map(|it| it.at));
+    let last = (0..operations.len())
+        .max_by_key(|index| operations[*index].outcome.as_ref().map(|outcome| outcome.at));
     let observed = last.and_then(|last| match &actions[last] {
         Some(Access::Read(value) | Access::Cas(value, _)) => Some(value),
         _ => None,
@@ -238,9 +240,10 @@ impl Model for KeyValue {
 
     /// Returns unobserved writes and reads.
     fn units(&self, operations: &[Operation]) -> Vec<Vec<usize>> {
-        let actions: Vec<_> = operations.iter().map(|it| self.action(it).ok().flatten()).collect();
+        let actions: Vec<_> =
+            operations.iter().map(|operation| self.action(operation).ok().flatten()).collect();
         let is_seen = |text: &str| {
-            actions.iter().flatten().any(|it| matches!(it, Edit::Get(seen) if seen.contains(text)))
+            actions.iter().flatten().any(|edit| matches!(edit, Edit::Get(seen) if seen.contains(text)))
         };
         let (mut unseen, mut reads) = (Vec::new(), Vec::new());
         for (index, action) in actions.iter().enumerate() {

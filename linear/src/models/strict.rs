@@ -33,7 +33,7 @@ impl Model for StrictNil<Register> {
     }
 
     fn units(&self, operations: &[Operation]) -> Vec<Vec<usize>> {
-        register_units(operations, &|it| self.action(it).ok().flatten())
+        register_units(operations, &|operation| self.action(operation).ok().flatten())
     }
 
     fn tell(&self, state: &Value) -> String {
@@ -58,7 +58,8 @@ impl Model for StrictNil<MultiRegister> {
 
     fn step(&self, state: &Self::State, action: &Self::Action) -> Option<Self::State> {
         action.iter().try_fold(state.clone(), |state, part @ (writes, key, value)| {
-            let current = state.iter().find(|(other, _)| other == key).map_or(&Value::Nil, |(_, it)| it);
+            let current =
+                state.iter().find(|(other, _)| other == key).map_or(&Value::Nil, |(_, stored)| stored);
             if *writes {
                 self.0.step(&state, &vec![part.clone()])
             } else {

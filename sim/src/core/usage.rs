@@ -35,10 +35,10 @@ impl Core {
     /// Starts to watch the hosts of a fault, unless its kind acts by itself.
     pub(super) fn watch_usage(&self, index: u32, kind: &Action, hosts: impl FnOnce() -> Vec<HostId>) {
         let count: Option<fn(Accesses) -> u64> = match kind {
-            Action::SlowDisk { .. } | Action::FailingFsync => Some(|it| it.fsyncs),
-            Action::FullDisk => Some(|it| it.writes),
+            Action::SlowDisk { .. } | Action::FailingFsync => Some(|accesses| accesses.fsyncs),
+            Action::FullDisk => Some(|accesses| accesses.writes),
             // It also stops the kernel's writeback.
-            Action::LyingFsync => Some(|it| it.writes + it.fsyncs),
+            Action::LyingFsync => Some(|accesses| accesses.writes + accesses.fsyncs),
             Action::DuplicatePackets { .. } | Action::ReorderPackets { .. } => None,
             _ => return,
         };
@@ -60,8 +60,9 @@ impl Core {
     /// Ignores what the disks of a fault do after its end.
     pub(super) fn stop_watching(&self, index: u32) {
         let mut passive = self.passive.take();
-        let media = passive.iter_mut().filter(|it| it.index == index).flat_map(|it| &mut it.media);
-        for medium in media.filter(|it| matches!(it, Medium::Disk { .. })) {
+        let media =
+            passive.iter_mut().filter(|fault| fault.index == index).flat_map(|fault| &mut fault.media);
+        for medium in media.filter(|medium| matches!(medium, Medium::Disk { .. })) {
             *medium = Medium::Settled(self.is_used(medium));
         }
         self.passive.replace(passive);

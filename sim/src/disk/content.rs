@@ -11,13 +11,13 @@ pub(super) struct Content {
     /// The page cache's view, which reads return.
     cached: Vec<u8>,
     /// Changes that are not yet durable.
-    journal: Journal<Change>,
+    journal: Journal<UndoRecord>,
     /// On-disk bytes, by offset, where a failed fsync left the disk out of step with the cache.
     stale_on_disk: BTreeMap<usize, u8>,
 }
 
 /// The undo record of a write or truncation.
-struct Change {
+struct UndoRecord {
     at: usize,
     /// Number of bytes written; 0 for a truncation.
     written: usize,
@@ -52,7 +52,7 @@ impl Content {
         let old = place.to_vec();
         place.copy_from_slice(over);
         self.cached.extend_from_slice(behind);
-        self.journal.push(now_ns, Change { at, written: bytes.len(), old, old_length });
+        self.journal.push(now_ns, UndoRecord { at, written: bytes.len(), old, old_length });
     }
 
     /// Truncates and rewrites the file. These are two changes, and a power loss can separate them.
@@ -61,10 +61,10 @@ impl Content {
         let old = std::mem::replace(&mut self.cached, bytes);
         if !old.is_empty() {
             let old_length = old.len();
-            self.journal.push(now_ns, Change { at: 0, written: 0, old, old_length });
+            self.journal.push(now_ns, UndoRecord { at: 0, written: 0, old, old_length });
         }
         if written > 0 {
-            self.journal.push(now_ns, Change { at: 0, written, old: Vec::new(), old_length: 0 });
+            self.journal.push(now_ns, UndoRecord { at: 0, written, old: Vec::new(), old_length: 0 });
         }
     }
 
@@ -73,7 +73,7 @@ impl Content {
         let old_length = self.cached.len();
         let old = self.cached.get(length..).map(<[u8]>::to_vec).unwrap_or_default();
         self.cached.resize(length, 0);
-        self.journal.push(now_ns, Change { at: length.min(old_length), written: 0, old, old_length });
+        self.journal.push(now_ns, UndoRecord { at: length.min(old_length), written: 0, old, old_length });
     }
 
     /// Persists the changes before journal position `end`.
@@ -102,7 +102,7 @@ impl Content {
     }
 
     /// Records that the first `written` bytes of `change` reached the disk. A truncation always does.
-    fn settle(&mut self, change: &Change, written: usize) {
+    fn settle(&mut self, change: &UndoRecord, written: usize) {
         if change.written == 0 {
             self.stale_on_disk.split_off(&change.at);
         }
@@ -138,7 +138,7 @@ impl Content {
     }
 
     /// Undoes the latest change, except for its first `kept` bytes.
-    fn undo(&mut self, change: &Change, kept: usize) {
+    fn undo(&mut self, change: &UndoRecord, kept: usize) {
         let length = if kept == 0 { change.old_length } else { change.old_length.max(change.at + kept) };
         self.cached.resize(length, 0);
         if kept < change.old.len() {

@@ -105,7 +105,7 @@ impl Network {
 
     pub(crate) fn poll_datagram(&mut self, id: SocketId, caller: Caller<'_>) -> Poll<DatagramPayload> {
         let sockets = self.processes.get_mut(id.node.index()).map(|process| &mut process.sockets);
-        let socket = sockets.and_then(|it| it.iter_mut().find(|socket| socket.serial == id.serial));
+        let socket = sockets.and_then(|sockets| sockets.iter_mut().find(|socket| socket.serial == id.serial));
         let Some(socket) = socket else { return Poll::Pending };
         match socket.received.pop_front() {
             Some(payload) => {

@@ -31,8 +31,8 @@ pub(super) fn prepare(text: &str) -> Option<Cow<'_, str>> {
                 if matches!(bytes, [b'}' | b']' | b')']) {
                     open.pop();
                 }
-                while open.pop_if(|it| *it == Open::Tag).is_some() {}
-                open.pop_if(|it| *it == Open::Discard);
+                while open.pop_if(|innermost| *innermost == Open::Tag).is_some() {}
+                open.pop_if(|innermost| *innermost == Open::Discard);
                 if let Some(replacement) = replacement(token) {
                     rewritten.extend([&text[copied..at], &replacement]);
                     copied = at + token.len();
@@ -85,7 +85,7 @@ fn replacement(token: &str) -> Option<String> {
             let number = token.strip_suffix(['N', 'M']).unwrap_or(token);
             let is_big = |part: &str| {
                 part.len() > 18
-                    && part.bytes().skip(1).all(|it| it.is_ascii_digit())
+                    && part.bytes().skip(1).all(|byte| byte.is_ascii_digit())
                     && part.parse::<i64>().is_err()
             };
             if number.split('/').any(is_big) {

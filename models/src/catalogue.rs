@@ -67,7 +67,7 @@ pub fn locks() -> Vec<&'static lock::LockInfo> {
 
 /// Returns the [`LOCKS`], except those that an installed lock has hidden by using one of their names.
 pub fn built_in_locks() -> impl Iterator<Item = &'static lock::LockInfo> {
-    LOCKS.iter().filter(|it| !takeover::is_hidden(it))
+    LOCKS.iter().filter(|lock| !takeover::is_hidden(lock))
 }
 
 /// Returns the locks that programs have installed, in that order.
@@ -102,7 +102,7 @@ pub fn lock(name: &str) -> Option<&'static lock::LockInfo> {
     built_in_locks()
         .find(is_named)
         .or_else(|| installed_locks().find(is_named))
-        .or_else(|| library(name).map(|it| &it.lock))
+        .or_else(|| library(name).map(|library| &library.lock))
         .or_else(|| deployment::find(name))
 }
 

@@ -170,7 +170,7 @@ impl RequestPolicy {
         let timeout = match self.timeout {
             Timeout::Application => "the application sets the timeout".to_owned(),
             Timeout::After(time) => {
-                let connection = match self.multiplexing.map(|it| it.silent_timeouts) {
+                let connection = match self.multiplexing.map(|multiplexing| multiplexing.silent_timeouts) {
                     None => String::new(),
                     Some(None) => " but keeps its connection".to_owned(),
                     Some(Some(count)) => format!(" but reconnects only after {}", in_prose(time * count)),

@@ -122,8 +122,10 @@ impl Settings {
     /// # Panics
     /// Panics if `word` is not an option of the setting.
     pub fn choose(&mut self, setting: &Setting, word: &str) {
-        let index =
-            words(setting).iter().position(|it| *it == word).expect("unknown option for this setting");
+        let index = words(setting)
+            .iter()
+            .position(|option| *option == word)
+            .expect("unknown option for this setting");
         self.set(setting, index as i64, index as i64);
     }
 

@@ -24,19 +24,19 @@ impl LockInfo {
     /// Returns the settings for the fsync latency of a lock's servers. Custom locks too name them `SYSTEM_fsync`.
     #[doc(hidden)]
     pub fn fsync_settings(&self) -> impl Iterator<Item = &'static Setting> + use<> {
-        self.family.settings.iter().filter(|it| it.name.ends_with("_fsync"))
+        self.family.settings.iter().filter(|setting| setting.name.ends_with("_fsync"))
     }
 
     /// Returns a library's own names for its settings. Any other lock has none.
     #[doc(hidden)]
     pub fn own_names(&self) -> &'static [OwnName] {
-        Library::of(self).map_or(&[], |it| it.own_names)
+        Library::of(self).map_or(&[], |library| library.own_names)
     }
 
     /// Returns `true` for a library that exists to run a scheduled job on one node.
     #[doc(hidden)]
     pub fn is_scheduler(&self) -> bool {
-        Library::of(self).is_some_and(|it| it.is_scheduler)
+        Library::of(self).is_some_and(|library| library.is_scheduler)
     }
 
     /// Returns the lease that the lock's servers grant to a client that asks for `requested_ns`, in nanoseconds.

@@ -32,11 +32,11 @@ impl Installation {
 
 fn installations() -> impl Iterator<Item = &'static Installation> {
     static HEAD: Installation = Installation::of(Vec::new());
-    iter::successors(Some(&HEAD), |it| it.next.get().map(Box::as_ref))
+    iter::successors(Some(&HEAD), |installation| installation.next.get().map(Box::as_ref))
 }
 
 pub(super) fn installed() -> impl Iterator<Item = &'static (LockInfo, Profile)> {
-    installations().flat_map(|it| &it.locks)
+    installations().flat_map(|installation| &installation.locks)
 }
 
 pub(super) fn takeover() -> &'static Takeover {
@@ -79,8 +79,8 @@ impl Catalogue {
         ensure(is_fraction, "lock", lock.name, "the renewal interval must be a fraction between 0 and 1")?;
         LOCKS
             .iter()
-            .filter(|it| released::has_lock(it.name))
-            .chain(self.custom.iter().map(|(it, _)| it))
+            .filter(|built_in| released::has_lock(built_in.name))
+            .chain(self.custom.iter().map(|(custom, _)| custom))
             .try_for_each(|other| check_conflicts(&lock, other))?;
         // Built-in services select their client by the name of the lock, so they cannot run other locks.
         let is_custom = !takeover::is_built_in(lock.family);
@@ -101,8 +101,8 @@ impl Catalogue {
         static INSTALLING: Mutex<()> = Mutex::new(());
         let _installing = INSTALLING.lock().unwrap_or_else(PoisonError::into_inner);
         self.custom.retain(|(lock, profile)| {
-            let is_same = |it: &LockInfo| it == lock && is_identical(it.family, lock.family);
-            !installed().any(|(it, declared)| is_same(it) && declared == profile)
+            let is_same = |other: &LockInfo| other == lock && is_identical(other.family, lock.family);
+            !installed().any(|(other, declared)| is_same(other) && declared == profile)
         });
         for (lock, _) in &self.custom {
             installed_locks().try_for_each(|other| check_conflicts(lock, other))?;
@@ -151,7 +151,7 @@ fn validate(lock: &LockInfo) -> Result<(), CatalogueError> {
         // The prefix keeps settings apart from the parameters of scenarios, such as `lease` and `pause`.
         let rule = "use snake_case with the system as a prefix, as in `redis_fsync`";
         ensure(is_well_formed(name, &['_']) && name.contains('_'), rule)?;
-        let is_shared = behaviour::SETTINGS.iter().any(|it| it.name == name);
+        let is_shared = behaviour::SETTINGS.iter().any(|shared| shared.name == name);
         ensure(!is_shared && !RESERVED_SETTINGS.contains(&name), "the name is reserved")?;
         ensure(settings[..index].iter().all(|other| other.name != name), "it is declared twice")?;
         let max = match kind {
@@ -189,7 +189,7 @@ fn check_conflicts(lock: &LockInfo, other: &LockInfo) -> Result<(), CatalogueErr
     let keeps_its_name = |setting: &&Setting| !takeover::yields_its_name(setting);
     family.settings.iter().filter(keeps_its_name).try_for_each(|setting| {
         let mut others = other.family.settings.iter().filter(keeps_its_name);
-        let agrees = others.all(|it| it.name != setting.name || it == setting);
+        let agrees = others.all(|candidate| candidate.name != setting.name || candidate == setting);
         ensure(agrees, "setting", setting.name, "a different setting already has this name")
     })
 }

@@ -33,10 +33,10 @@ pub fn deployments() -> Vec<&'static Deployment> {
 /// Returns `client` on the named deployment, or `None` if it is not modelled there.
 pub fn place(client: &'static LockInfo, deployment: &str) -> Option<&'static LockInfo> {
     let own = client.profile().deployment?;
-    let (target, ..) = standards().find(|(it, ..)| it.name == deployment)?;
+    let (target, ..) = standards().find(|(known, ..)| known.name == deployment)?;
     let named = own.equivalents.iter().find(|(_, here)| *here == client.name).map(|(home, _)| *home);
     let origin = named.unwrap_or(client.client_name());
-    let is_there = |it: &&LockInfo| it.profile().deployment == Some(target);
+    let is_there = |candidate: &&LockInfo| candidate.profile().deployment == Some(target);
     Some(client)
         .filter(is_there)
         .or_else(|| lock(origin).filter(is_there))
@@ -46,16 +46,18 @@ pub fn place(client: &'static LockInfo, deployment: &str) -> Option<&'static Loc
 /// Returns the documented lock of the deployment on which a placed client runs. Returns any other lock unchanged.
 pub fn standard_lock(placed: &LockInfo) -> &LockInfo {
     let is_placed = placed.client_name() != placed.name;
-    let standard = standards().find(|(_, it, _)| is_placed && it.family == placed.family);
+    let standard = standards().find(|(_, standard, _)| is_placed && standard.family == placed.family);
     standard.map_or(placed, |(_, lock, _)| lock)
 }
 
 /// Returns the derived lock or library with this name. If the pair has an entry of its own, returns that.
 pub(super) fn find(name: &str) -> Option<&'static LockInfo> {
     let (client, deployment) = name.split_once(SEPARATOR)?;
-    let known = derived().map(|it| it.entry().0).find(|it| it.name == name && !takeover::is_hidden(it));
+    let mut locks = derived().map(Derived::entry).map(|(lock, _)| lock);
+    let known = locks.find(|lock| lock.name == name && !takeover::is_hidden(lock));
     known.or_else(|| {
-        let (client, (target, ..)) = (lock(client)?, standards().find(|(it, ..)| it.name == deployment)?);
+        let client = lock(client)?;
+        let (target, ..) = standards().find(|(candidate, ..)| candidate.name == deployment)?;
         let is_there = client.profile().deployment == Some(target);
         if is_there { Some(client) } else { lock(target.equivalent(client.name)?) }
     })
@@ -70,7 +72,9 @@ pub(super) fn derived() -> impl Iterator<Item = &'static Derived> {
 /// Returns each deployment with the first lock that declares it, whose profile describes its servers.
 fn standards() -> impl Iterator<Item = (&'static Deployment, &'static LockInfo, Profile)> {
     static ALL: LazyLock<Vec<(&Deployment, &LockInfo, Profile)>> = LazyLock::new(|| {
-        let mut all = Vec::from_iter(built_in().filter_map(|(lock, it)| Some((it.deployment?, lock, it))));
+        let mut all = Vec::from_iter(
+            built_in().filter_map(|(lock, profile)| Some((profile.deployment?, lock, profile))),
+        );
         all.dedup_by_key(|(deployment, ..)| deployment.name);
         all
     });
@@ -95,9 +99,9 @@ fn moved(
 }
 
 fn derive_locks() -> Vec<Derived> {
-    let pairs = standards().flat_map(|target| {
-        let is_new = move |(it, _): &(&LockInfo, Profile)| {
-            Some(it.family.name) == target.0.clients_of && target.0.equivalent(it.name).is_none()
+    let pairs = standards().flat_map(|target @ (deployment, ..)| {
+        let is_new = move |(client, _): &(&LockInfo, Profile)| {
+            Some(client.family.name) == deployment.clients_of && deployment.equivalent(client.name).is_none()
         };
         built_in().filter(is_new).map(move |client| moved(client, target))
     });
@@ -106,17 +110,19 @@ fn derive_locks() -> Vec<Derived> {
 
 fn derive_libraries(locks: &'static [Derived]) -> Vec<Derived> {
     let place = |library: &Library, target: (&'static Deployment, _, _)| {
-        let derived_name = name(library.base.name, target.0);
-        let base_name = target.0.equivalent(library.base.name).unwrap_or(&derived_name);
+        let (deployment, ..) = target;
+        let derived_name = name(library.base.name, deployment);
+        let base_name = deployment.equivalent(library.base.name).unwrap_or(&derived_name);
         let mut bases = built_in().chain(locks.iter().map(Derived::entry));
-        let (base, _) = bases.find(|(it, _)| it.name == base_name)?;
+        let (base, _) = bases.find(|(lock, _)| lock.name == base_name)?;
         let (lock, profile) = moved((&library.lock, library.profile), target);
         let (defaults, profile) = (library.defaults.clone(), Profile { base: Some(base), ..profile });
         // A measurement was made on the library's own deployment.
         Some(Derived::Library(Library { lock, base, defaults, profile, measured: None, ..*library }))
     };
-    let pairs = standards().flat_map(|target| {
-        let unnamed = libraries().iter().filter(move |it| target.0.equivalent(it.lock.name).is_none());
+    let pairs = standards().flat_map(|target @ (deployment, ..)| {
+        let unnamed =
+            libraries().iter().filter(move |library| deployment.equivalent(library.lock.name).is_none());
         unnamed.filter_map(move |library| place(library, target))
     });
     pairs.collect()

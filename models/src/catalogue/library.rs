@@ -51,7 +51,7 @@ pub fn libraries() -> &'static [Library] {
 
 /// Returns the [`libraries`], followed by each of them on the other [deployments](super::deployments) that it supports.
 pub fn placed_libraries() -> impl Iterator<Item = &'static Library> {
-    libraries().iter().chain(derived().filter_map(|it| match it {
+    libraries().iter().chain(derived().filter_map(|entry| match entry {
         Derived::Library(library) => Some(library),
         Derived::Lock(..) => None,
     }))
@@ -96,7 +96,7 @@ impl Library {
                 "retry" => config.retry = range.clone(),
                 _ => {
                     let setting = self.base.family.settings.iter().find(|setting| setting.name == *name);
-                    let [low, high] = [range.start(), range.end()].map(|it| it.as_nanos() as i64);
+                    let [low, high] = [range.start(), range.end()].map(|bound| bound.as_nanos() as i64);
                     config.settings.set(
                         setting.expect("a default belongs to the library's family"),
                         low,

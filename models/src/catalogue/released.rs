@@ -39,15 +39,15 @@ const SETTINGS: &str = "\
     pgbouncer_pool_mode pgbouncer_tcp_keepidle patroni_ttl patroni_synchronous_mode patroni_watchdog";
 
 pub(super) fn has_family(name: &str) -> bool {
-    FAMILIES.split(' ').any(|it| it == name)
+    FAMILIES.split(' ').any(|family| family == name)
 }
 
 pub(super) fn has_lock(name: &str) -> bool {
-    LOCKS.split(' ').any(|it| it == name)
+    LOCKS.split(' ').any(|lock| lock == name)
 }
 
 pub(super) fn has_setting(name: &str) -> bool {
-    SETTINGS.split(' ').any(|it| it == name)
+    SETTINGS.split(' ').any(|setting| setting == name)
 }
 
 #[cfg(test)]
@@ -59,13 +59,16 @@ mod tests {
     fn every_released_name_is_still_built_in() {
         let all = || catalogue::LOCKS.iter();
         for name in LOCKS.split(' ') {
-            assert!(all().any(|it| it.name == name && has_family(it.family.name)), "{name}");
+            assert!(all().any(|lock| lock.name == name && has_family(lock.family.name)), "{name}");
         }
         for name in FAMILIES.split(' ') {
-            assert!(all().any(|it| it.family.name == name), "{name}");
+            assert!(all().any(|lock| lock.family.name == name), "{name}");
         }
         for name in SETTINGS.split(' ') {
-            assert!(all().flat_map(|it| it.family.settings).any(|it| it.name == name), "{name}");
+            assert!(
+                all().flat_map(|lock| lock.family.settings).any(|setting| setting.name == name),
+                "{name}"
+            );
         }
     }
 }

@@ -25,10 +25,10 @@ pub enum NodeRole {
 impl NodeRole {
     /// Returns the role of a node.
     pub fn of(header: &Header, node: NodeId) -> NodeRole {
-        let name = header.nodes.get(node.0 as usize).map_or("", |it| it);
+        let name = header.nodes.get(node.0 as usize).map_or("", String::as_str);
         match name {
-            _ if header.workers.iter().any(|it| it.node == node) => NodeRole::Client,
-            _ if header.resources.iter().any(|it| it.name == name) => NodeRole::Ledger,
+            _ if header.workers.iter().any(|worker| worker.node == node) => NodeRole::Client,
+            _ if header.resources.iter().any(|resource| resource.name == name) => NodeRole::Ledger,
             _ if name == downstream::AIMS.nodes[0].name => NodeRole::Downstream,
             POOLER => NodeRole::Pooler,
             _ => NodeRole::Server,

@@ -17,6 +17,7 @@ use crate::client::lock::{Family, LockInfo};
 pub(super) struct Takeover {
     /// The names of the hidden locks.
     hidden: Vec<&'static str>,
+    /// The hidden families.
     families: Vec<&'static Family>,
     /// The custom settings that have the name of a different built-in one.
     replacements: Vec<&'static Setting>,
@@ -26,25 +27,32 @@ pub(super) struct Takeover {
 
 impl Takeover {
     pub(super) fn by(installed: &[&'static LockInfo]) -> Self {
-        let is_used = |name| installed.iter().any(|it| it.name == name || it.family.name == name);
+        let is_used = |name| installed.iter().any(|lock| lock.name == name || lock.family.name == name);
         let replacements: Vec<_> = settings(installed.iter().copied())
-            .filter(|custom| added().iter().any(|it| it.name == custom.name && it != custom))
+            .filter(|custom| {
+                added().iter().any(|built_in| built_in.name == custom.name && built_in != custom)
+            })
             .collect();
-        let is_replaced = |setting: &Setting| replacements.iter().any(|it| it.name == setting.name);
-        let shared: Vec<_> = settings(LOCKS.iter().filter(|it| !is_recent(it.family))).collect();
+        let is_replaced = |setting: &Setting| replacements.iter().any(|custom| custom.name == setting.name);
+        // A setting that a released family also has is no reason to hide a recent one.
+        let shared: Vec<_> = settings(LOCKS.iter().filter(|lock| !is_recent(lock.family))).collect();
         let collides = |lock: &&LockInfo| {
             let Family { name, settings, .. } = *lock.family;
             is_used(lock.name)
                 || is_used(name)
-                || settings.iter().any(|it| is_replaced(it) && !shared.contains(&it))
+                || settings.iter().any(|setting| is_replaced(setting) && !shared.contains(&setting))
         };
-        let families: Vec<_> =
-            LOCKS.iter().filter(|it| is_recent(it.family)).filter(collides).map(|it| it.family).collect();
+        let families: Vec<_> = LOCKS
+            .iter()
+            .filter(|lock| is_recent(lock.family))
+            .filter(collides)
+            .map(|lock| lock.family)
+            .collect();
         let (hidden, shown): (Vec<_>, Vec<_>) =
-            LOCKS.iter().partition(|it| is_used(it.name) || families.contains(&it.family));
-        let kept: Vec<_> = settings(shown.into_iter()).filter(|it| !is_replaced(it)).collect();
-        let withdrawn = added().iter().copied().filter(|it| !kept.contains(it)).collect();
-        Takeover { hidden: hidden.iter().map(|it| it.name).collect(), families, replacements, withdrawn }
+            LOCKS.iter().partition(|lock| is_used(lock.name) || families.contains(&lock.family));
+        let kept: Vec<_> = settings(shown.into_iter()).filter(|setting| !is_replaced(setting)).collect();
+        let withdrawn = added().iter().copied().filter(|setting| !kept.contains(setting)).collect();
+        Takeover { hidden: hidden.iter().map(|lock| lock.name).collect(), families, replacements, withdrawn }
     }
 }
 
@@ -65,7 +73,7 @@ pub(super) fn yields_its_name(setting: &Setting) -> bool {
 
 /// Returns `true` for a built-in family or a copy of one, but not for a custom family of the same name.
 pub fn is_built_in(family: &Family) -> bool {
-    LOCKS.iter().any(|it| is_alike(it.family, family))
+    LOCKS.iter().any(|lock| is_alike(lock.family, family))
 }
 
 /// Compares everything but the entry points, which have an address in each crate that names them.
@@ -81,16 +89,16 @@ pub fn is_recent(built_in: &Family) -> bool {
 /// Returns `true` if an installed lock has replaced the built-in parameter `name` with a setting of its own, or has hidden
 /// every family that declares it.
 pub fn is_taken_over(name: &str) -> bool {
-    custom::takeover().withdrawn.iter().any(|it| it.name == name)
+    custom::takeover().withdrawn.iter().any(|setting| setting.name == name)
 }
 
 /// Returns `false` if the parameter with the name of `setting` stands for a different setting.
 pub fn is_addressable(setting: &Setting) -> bool {
-    let replacement = custom::takeover().replacements.iter().find(|it| it.name == setting.name);
+    let replacement = custom::takeover().replacements.iter().find(|custom| custom.name == setting.name);
     replacement.map_or_else(
         // A lock that is not installed has no parameter, even if a built-in one has the name of its setting.
-        || added().iter().all(|it| it.name != setting.name || *it == setting),
-        |it| *it == setting,
+        || added().iter().all(|built_in| built_in.name != setting.name || *built_in == setting),
+        |custom| *custom == setting,
     )
 }
 
@@ -98,9 +106,9 @@ pub fn is_addressable(setting: &Setting) -> bool {
 fn added() -> &'static [&'static Setting] {
     static ADDED: LazyLock<Vec<&Setting>> = LazyLock::new(|| {
         let mut added: Vec<_> = settings(LOCKS.iter()).collect();
-        added.sort_by_key(|it| it.name);
+        added.sort_by_key(|setting| setting.name);
         added.dedup();
-        added.retain(|it| !released::has_setting(it.name));
+        added.retain(|setting| !released::has_setting(setting.name));
         added
     });
     &ADDED

@@ -91,9 +91,9 @@ impl Driver {
         let indeterminate = Cell::new(None);
         let observed = async || {
             let outcome = attempt().await;
-            let silence = outcome.as_ref().err().copied().filter(|it| it.is_silence());
+            let silence = outcome.as_ref().err().copied().filter(|failure| failure.is_silence());
             self.failures.set(silence.map_or(0, |_| self.failures.get().saturating_add(1)));
-            indeterminate.set(silence.filter(|it| !it.is_certain()).or(indeterminate.get()));
+            indeterminate.set(silence.filter(|failure| !failure.is_certain()).or(indeterminate.get()));
             outcome
         };
         let mut resent = 0;

@@ -86,11 +86,15 @@ impl Journal {
     /// Returns `true` if `debits` contains the debit of a pending operation.
     pub(crate) fn is_done(&self, debits: &[DebitId]) -> bool {
         let predecessors = self.predecessors.borrow();
-        let omitted =
-            || std::iter::successors(compact::tail(debits).and_then(<[_]>::first), |it| predecessors.get(it));
+        let omitted = || {
+            std::iter::successors(compact::tail(debits).and_then(<[_]>::first), |debit| {
+                predecessors.get(debit)
+            })
+        };
         // IDs increase along a record.
-        let contains =
-            |debit: &DebitId| debits.contains(debit) || omitted().find(|it| *it <= debit) == Some(debit);
+        let contains = |debit: &DebitId| {
+            debits.contains(debit) || omitted().find(|earlier| *earlier <= debit) == Some(debit)
+        };
         self.pending.borrow().iter().any(|sent| contains(&sent.debit))
     }
 }

@@ -131,15 +131,15 @@ impl RequestContext {
 
     /// Notes that a poll at this monotonic time can have another result, although nothing else happens until then.
     pub(crate) fn poll_again_at(&mut self, due_ns: u64) {
-        self.due_ns = Some(self.due_ns.map_or(due_ns, |it| it.min(due_ns)));
+        self.due_ns = Some(self.due_ns.map_or(due_ns, |earlier_ns| earlier_ns.min(due_ns)));
     }
 
     /// Skips the polls, at most `interval` apart, that would be refused like the last one because nothing happens.
     pub(crate) async fn skip_idle_polls(&mut self, node: &Node, interval: Duration) {
         let due = self.due_ns.take().map(|ns| Duration::from_nanos(ns.saturating_sub(node.monotonic_ns())));
         let lull = &self.recorder.lull;
-        let spare = lull.spare_time(interval, self.lease).map(|it| it.min(due.unwrap_or(it)));
-        let Some(spare) = spare.filter(|it| *it > interval) else { return };
+        let spare = lull.spare_time(interval, self.lease).map(|spare| spare.min(due.unwrap_or(spare)));
+        let Some(spare) = spare.filter(|spare| *spare > interval) else { return };
         // Boxed, because its state would enlarge the future of every acquire.
         _ = Box::pin(node.timeout(spare, lull.next_event())).await;
         // The next poll would have been anywhere in its interval.

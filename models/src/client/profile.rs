@@ -72,7 +72,7 @@ impl Deployment {
     }
 
     pub(crate) fn equivalent(&self, client: &str) -> Option<&'static str> {
-        self.equivalents.iter().find(|(it, _)| *it == client).map(|(_, here)| *here)
+        self.equivalents.iter().find(|(home, _)| *home == client).map(|(_, here)| *here)
     }
 }
 
@@ -255,7 +255,7 @@ impl Profile {
     }
 
     pub(crate) fn shows_replicas(&self) -> bool {
-        self.deployment.is_some_and(|it| it.shows_replicas)
+        self.deployment.is_some_and(|deployment| deployment.shows_replicas)
     }
 
     /// Returns the profile of this client on the servers of another lock.

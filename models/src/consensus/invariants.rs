@@ -249,8 +249,10 @@ impl InvariantChecker {
         if self.replica_count(upto) < self.majority() {
             self.report(me, Invariant::CommittedLogs);
         }
-        let durable =
-            self.members.iter().filter(|it| it.durable >= commit_index && self.has_committed(it, upto));
+        let durable = self
+            .members
+            .iter()
+            .filter(|member| member.durable >= commit_index && self.has_committed(member, upto));
         if durable.count() < self.majority() {
             self.report(me, Invariant::CommittedIsDurable);
         }

@@ -97,7 +97,8 @@ impl<M: Machine> Member<M> {
     /// Fails if a disk operation fails or the snapshot of a compacted log is missing.
     pub async fn start(node: &Node, group: &Rc<Group<M>>) -> Result<Rc<Self>, DiskError> {
         let nodes = group.nodes(node);
-        let me = nodes.iter().position(|it| *it == node.id()).expect("the node is a member of the group");
+        let me =
+            nodes.iter().position(|member| *member == node.id()).expect("the node is a member of the group");
         let me = MemberId(u8::try_from(me).expect("a member ID fits in a byte"));
         let storage = Storage::of(node, group.rules.flaw);
         let saved = storage.load().await?;

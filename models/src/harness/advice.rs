@@ -117,7 +117,7 @@ impl Advice {
 
     /// Returns the values that prevent a hazard, starting with the one to propose, or `None` if the setting has no bearing on it.
     pub fn safe_values(&self, hazard: Hazard) -> Option<&'static [&'static str]> {
-        self.safe.iter().find(|it| it.0 == hazard).map(|it| it.1)
+        self.safe.iter().find(|(prevented, _)| *prevented == hazard).map(|(_, values)| *values)
     }
 
     /// Returns whether the value of a choice or a count prevents a hazard, or `None` if it has no bearing on it.
@@ -133,7 +133,8 @@ impl Advice {
 
     /// Returns the verb phrase that applies `value` to the real system, with the value spelled as `shown`.
     pub fn instruction(&self, value: &str, shown: &str) -> Option<String> {
-        let (_, phrase) = self.instructions.iter().find(|it| it.0 == value || it.0 == ANY)?;
+        let (_, phrase) =
+            self.instructions.iter().find(|(applies_to, _)| *applies_to == value || *applies_to == ANY)?;
         Some(phrase.replace("{}", shown))
     }
 
@@ -144,8 +145,8 @@ impl Advice {
         if let Some((locks, _)) = self.exemption.filter(includes_lock) {
             return Some(format!("it does not apply to {locks}"));
         }
-        let is_used_anyway =
-            self.users.as_ref().is_some_and(includes_lock) || self.faults.iter().any(|it| it.is_in(faults));
+        let is_used_anyway = self.users.as_ref().is_some_and(includes_lock)
+            || self.faults.iter().any(|fault| fault.is_in(faults));
         let (other, values) = self.needs.filter(|_| !is_used_anyway)?;
         (!values.contains(&&*written(other, settings)))
             .then(|| format!("it needs {}={}", other.name, either(values)))
@@ -186,7 +187,7 @@ fn written(setting: &Setting, settings: &Settings) -> String {
 }
 
 fn as_code(values: &[&str]) -> String {
-    let quoted = Vec::from_iter(values.iter().map(|it| format!("`{it}`")));
+    let quoted = Vec::from_iter(values.iter().map(|value| format!("`{value}`")));
     either(&Vec::from_iter(quoted.iter().map(String::as_str)))
 }
 

@@ -185,7 +185,9 @@ impl RunConfig {
             Some(WallClock) if self.check() == CheckDepth::Timer => {
                 "the deadline timer runs on the monotonic clock, which this client does not use"
             }
-            _ if pace == Pace::AtEachTick && self.profile().defect.is_some_and(|it| it.needs_read()) => {
+            _ if pace == Pace::AtEachTick
+                && self.profile().defect.is_some_and(|defect| defect.needs_read()) =>
+            {
                 "this lock's defect is a stale read, and the workload tick does not read. For a task that does, use ledger"
             }
             _ if self.restart == RestartPolicy::Redo && (is_batch || is_leader) => {

@@ -56,11 +56,14 @@ impl RunConfig {
             return self.limit;
         }
         let last = |is_one: fn(&Event) -> bool| {
-            entries.iter().rfind(|it| is_one(&it.event)).map(|it| Duration::from_nanos(it.time_ns))
+            entries
+                .iter()
+                .rfind(|entry| is_one(&entry.event))
+                .map(|entry| Duration::from_nanos(entry.time_ns))
         };
         let (work, done) = (*self.work.end(), last(shows_job_done).unwrap_or_default());
         // Wait for a job in progress, but not for endless attempts at it.
-        let busy_until = last(|it| matches!(it, Event::Begin(_))).map_or(done, |begun| begun + work);
+        let busy_until = last(|event| matches!(event, Event::Begin(_))).map_or(done, |begun| begun + work);
         let end = busy_until.clamp(done, done + work * 3) + self.longest_stall();
         self.limit.min(Duration::from_secs(end.as_secs().next_multiple_of(60)))
     }
@@ -68,7 +71,7 @@ impl RunConfig {
     /// Returns how far a scheduled client's clock can be behind another's. Such a client may find the lock taken for that
     /// long, because the others have already run its ticks.
     pub fn lateness(&self) -> Duration {
-        let steps = self.faults.iter().filter_map(|it| match it.what {
+        let steps = self.faults.iter().filter_map(|fault| match fault.what {
             FaultKind::ClockStep { by_ns } => Some(by_ns.unsigned_abs()),
             _ => None,
         });
@@ -92,7 +95,7 @@ impl RunConfig {
     /// Returns how long a driver that never leaves a silent connection stays with a primary that has been replaced.
     fn time_with_dead_primary(&self) -> Duration {
         let policy = self.request_policy();
-        let stays = policy.multiplexing.is_some_and(|it| it.silent_timeouts.is_none());
+        let stays = policy.multiplexing.is_some_and(|multiplexing| multiplexing.silent_timeouts.is_none());
         match stays && self.profile().failover_setting.is_some() {
             true => policy.user_timeout.unwrap_or(RETRANSMISSIONS),
             false => Duration::ZERO,

@@ -79,7 +79,7 @@ impl RunConfig {
             policy.resends = Resends::Never;
         }
         policy.user_timeout =
-            Some(values_for(&USER_TIMEOUT).duration(&USER_TIMEOUT)).filter(|it| !it.is_zero());
+            Some(values_for(&USER_TIMEOUT).duration(&USER_TIMEOUT)).filter(|timeout| !timeout.is_zero());
         policy.owner = match values_for(&OWNER_SCOPE).choice(&OWNER_SCOPE) {
             "grant" => OwnerScope::Grant,
             "process" => OwnerScope::Process,

@@ -166,7 +166,7 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     world.set_latency(Latency::Uniform(config.latency.clone()));
     let recorder = Recorder::new(world.probe());
     recorder.reserve_for(config.planned_jobs());
-    let notes = supervisor.as_mut().and_then(|it| it.notes.take());
+    let notes = supervisor.as_mut().and_then(|supervisor| supervisor.notes.take());
     recorder.notes.replace(notes.as_ref().map(|_| Notes::default()));
     let config = Rc::new(config.for_model());
     if config.discards_tokens() {
@@ -223,15 +223,15 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
             balance: config.balance,
         }],
     };
-    let observations = supervisor.as_mut().and_then(|it| it.observations.take());
+    let observations = supervisor.as_mut().and_then(|supervisor| supervisor.observations.take());
     let inspection = observations.map(|place| (place, Inspector::install(&mut world, &recorder)));
     let mut is_written = false;
     let end = simulate(&mut world, &config, &recorder, || {
-        let Some(it) = &mut supervisor else { return true };
-        if it.ends_after_writes && journals.iter().all(|journal| journal.is_finished()) {
-            (is_written, it.ends_after_writes) = (are_writes_definite(&recorder.entries()), false);
+        let Some(supervisor) = &mut supervisor else { return true };
+        if supervisor.ends_after_writes && journals.iter().all(|journal| journal.is_finished()) {
+            (is_written, supervisor.ends_after_writes) = (are_writes_definite(&recorder.entries()), false);
         }
-        !is_written && (it.supervise)().is_continue()
+        !is_written && (supervisor.supervise)().is_continue()
     });
     let end = if is_written { RunEnd::Quiescent } else { end };
     if let Some((place, inspector)) = inspection {
@@ -245,9 +245,12 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
         compact::expand(&header, &mut entries);
     }
     let mut struck = world.faults_fired().into_iter();
-    let fired = is_possible.into_iter().map(|it| it && struck.next().unwrap_or(false));
+    let fired = is_possible.into_iter().map(|can_fire| can_fire && struck.next().unwrap_or(false));
     let placed = LockInfo { data: config.data(), ..*config.lock };
-    let struck = fired.zip(&config.faults).map(|(it, fault)| it && !misses_ledger(fault, &placed)).collect();
+    let struck = fired
+        .zip(&config.faults)
+        .map(|(has_fired, fault)| has_fired && !misses_ledger(fault, &placed))
+        .collect();
     let (workload, engine_digest) = (config.workload, world.digest());
     RunOutput { workload, header, entries, end, struck, engine_digest }
 }
@@ -298,7 +301,7 @@ fn add_faults(world: &mut World, config: &RunConfig) -> Vec<bool> {
 /// Returns `true` if this run has every target of `fault`. For example, lock `none` has no servers.
 fn targets_exist(fault: &Fault, names: &[String], config: &RunConfig) -> bool {
     let groups = IN_EVERY_RUN.into_iter().chain([config.lock.family.aims, config.workload.aims()]);
-    let roles: Vec<&str> = groups.flat_map(|it| it.every_role()).map(|role| role.name).collect();
+    let roles: Vec<&str> = groups.flat_map(|group| group.every_role()).map(|role| role.name).collect();
     let exists = |target: &Target| match target {
         Target::Node(name) => names.contains(name),
         Target::Role(role) | Target::Some { role, .. } => {

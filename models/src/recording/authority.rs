@@ -97,10 +97,11 @@ impl Authority {
     pub(crate) fn on_promoted(&self, id: NodeId) {
         let servers = self.servers.borrow();
         // The first primary replaces none, and one that accepts writes again has not been replaced.
-        let latest = servers.iter().filter(|it| it.1.promotion > 0).max_by_key(|it| it.1.promotion);
-        if !servers[&id].is_primary && latest.is_some_and(|it| *it.0 != id) {
+        let promoted = servers.iter().filter(|(_, server)| server.promotion > 0);
+        let latest = promoted.max_by_key(|(_, server)| server.promotion);
+        if !servers[&id].is_primary && latest.is_some_and(|(latest_id, _)| *latest_id != id) {
             self.note(id, Note::Promotion);
-            let importers = servers.iter().filter(|it| it.1.is_importing && !it.1.is_dead);
+            let importers = servers.iter().filter(|(_, server)| server.is_importing && !server.is_dead);
             importers.for_each(|(importer, _)| self.note(*importer, Note::InterruptedSlotMove));
         }
         drop(servers);
@@ -197,8 +198,9 @@ impl Authority {
     /// must state its availability, or else a majority of the two appears to be required.
     fn record_availability(&self, force: bool) {
         let servers = self.servers.borrow();
-        let blocked =
-            !servers.values().any(|it| it.acknowledges() && it.is_announced && !it.reach.is_blocked());
+        let blocked = !servers
+            .values()
+            .any(|server| server.acknowledges() && server.is_announced && !server.reach.is_blocked());
         if self.is_blocked.replace(blocked) != blocked || force {
             let (first, _) = servers.first_key_value().expect("a group has at least one server");
             let server = history::NodeId(first.0);

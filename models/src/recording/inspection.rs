@@ -149,7 +149,7 @@ impl Inspector {
     }
 
     fn mark_all(&self) {
-        self.is_stale.iter().for_each(|it| it.set(true));
+        self.is_stale.iter().for_each(|flag| flag.set(true));
     }
 
     fn sample(&self, recorder: &Recorder) {

@@ -87,7 +87,7 @@ impl Lull {
     /// Lets heartbeats stop once `detection` has passed since the start and since the last fault. The longest one counts.
     pub(crate) fn stop_heartbeats_after(&self, detection: Duration) {
         if self.state.is_enabled.get() {
-            self.state.detection_ns.update(|it| it.max(Some(detection.as_nanos() as u64)));
+            self.state.detection_ns.update(|longest_ns| longest_ns.max(Some(detection.as_nanos() as u64)));
             self.stay_until(detection.as_nanos() as u64);
         }
     }
@@ -133,7 +133,7 @@ impl Lull {
     }
 
     fn stay_until(&self, time_ns: u64) {
-        self.state.still_from_ns.update(|it| it.max(time_ns));
+        self.state.still_from_ns.update(|from_ns| from_ns.max(time_ns));
     }
 
     pub(crate) fn next_event(&self) -> impl Future<Output = ()> + '_ {

@@ -63,12 +63,12 @@ impl Notes {
 
     /// Returns `true` if any node made this note within a period, in nanoseconds of true time.
     pub fn has(&self, note: Note, period: impl RangeBounds<u64>) -> bool {
-        self.all.iter().any(|(time_ns, _, it)| *it == note && period.contains(time_ns))
+        self.all.iter().any(|(time_ns, _, made)| *made == note && period.contains(time_ns))
     }
 
     /// Returns the node that made the latest such note up to this instant.
     pub fn latest(&self, note: Note, time_ns: u64) -> Option<NodeId> {
-        self.all.iter().rfind(|it| it.2 == note && it.0 <= time_ns).map(|it| it.1)
+        self.all.iter().rfind(|&&(at_ns, _, made)| made == note && at_ns <= time_ns).map(|&(_, node, _)| node)
     }
 
     /// Returns the time at which a node first made this note.
@@ -78,6 +78,6 @@ impl Notes {
 
     /// Returns the first note that a node made at this instant.
     pub fn at(&self, time_ns: u64, node: NodeId) -> Option<Note> {
-        self.all.iter().find(|it| (it.0, it.1) == (time_ns, node)).map(|it| it.2)
+        self.all.iter().find(|&&(at_ns, by, _)| (at_ns, by) == (time_ns, node)).map(|&(.., note)| note)
     }
 }

@@ -142,7 +142,7 @@ impl Tenures {
             of_server.map(|((_, lock), last)| (*lock, last.hold)).collect()
         };
         for (lock, hold) in before {
-            if !held.iter().any(|it| (it.0, it.1) == (lock, hold)) {
+            if !held.iter().any(|&(kept_lock, kept_hold, _)| (kept_lock, kept_hold) == (lock, hold)) {
                 self.end(server, lock, hold, EndCause::Forgotten, By::default());
             }
         }

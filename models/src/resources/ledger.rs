@@ -19,7 +19,7 @@ use fencepost_checker::history::{
 use fencepost_sim::{Incoming, Message, Node, World};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use change::Change;
+pub(crate) use change::LedgerChange;
 use log::Log;
 pub(crate) use recorder::LedgerRecorder;
 
@@ -316,7 +316,7 @@ async fn serve(node: Node, ledger_recorder: Rc<LedgerRecorder>, mut ledger: Ledg
         let Incoming::Message(traced) = incoming else { continue };
         let (version, bar) = (ledger.state.record.version, ledger.state.memory.bar());
         let (event, response) = ledger.handle(&traced);
-        let change = Change::by(&event, &ledger.state.memory);
+        let change = LedgerChange::by(&event, &ledger.state.memory);
         ledger_recorder.record(event);
         let fence_advanced = ledger.state.memory.bar() != bar;
         if ledger.state.record.version != version || (fence_advanced && ledger.fence.keeps_reads()) {

@@ -183,9 +183,9 @@ impl Service for Consul {
         };
         let fails_after = check_fails_after(config);
         // A new leader starts the checks again.
-        recorder
-            .lull
-            .stop_heartbeats_after(fails_after.map_or(Duration::ZERO, |it| it + Duration::from_secs(30)));
+        recorder.lull.stop_heartbeats_after(
+            fails_after.map_or(Duration::ZERO, |delay| delay + Duration::from_secs(30)),
+        );
         let new_handler =
             move |node: &_, member: &_, registry: &_| Server::new(node, member, registry, fails_after);
         Consul { cluster: Cluster::start(world, recorder, config, &plan, new_handler) }

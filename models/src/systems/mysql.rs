@@ -149,7 +149,7 @@ const FAMILY: Family = Family {
 /// Returns the configuration of a run's servers, which sync each commit and wait for no replica.
 fn plan(config: &RunConfig) -> Plan {
     let [idle, lock_timeout, keepalives_idle] =
-        [&WAIT_TIMEOUT, &LOCK_WAIT_TIMEOUT, &KEEPALIVE].map(|it| config.settings.duration(it));
+        [&WAIT_TIMEOUT, &LOCK_WAIT_TIMEOUT, &KEEPALIVE].map(|setting| config.settings.duration(setting));
     let is_repeatable = config.settings.choice(&ISOLATION) == "repeatable-read";
     let settings = Settings {
         dialect: &MYSQL,

@@ -14,7 +14,7 @@ use crate::harness::run::run_compact;
 const SECOND: i64 = 1_000_000_000;
 
 fn locks() -> impl Iterator<Item = &'static LockInfo> {
-    built_in_locks().chain(libraries().iter().map(|it| &it.lock))
+    built_in_locks().chain(libraries().iter().map(|library| &library.lock))
 }
 
 fn config(lock: &'static LockInfo) -> RunConfig {
@@ -41,7 +41,9 @@ fn histories(config: &RunConfig) -> Vec<Vec<Entry>> {
 /// Asserts that no setting which a lock is said to ignore changes its history. Returns the number of those settings.
 fn assert_ignores(lock: &'static LockInfo) -> usize {
     let (mut changed, mut names) = (config(lock), Vec::new());
-    for setting in lock.family.settings.iter().filter(|it| why_ignored(&config(lock), it.name).is_some()) {
+    for setting in
+        lock.family.settings.iter().filter(|setting| why_ignored(&config(lock), setting.name).is_some())
+    {
         let other = if setting.kind == SettingKind::Duration { 3 * SECOND } else { setting.allowed.1 };
         changed.settings.set(setting, other, other);
         names.push(setting.name);
@@ -66,7 +68,7 @@ fn the_model_reads_every_other_setting() {
         READ.take();
         run_compact(&config);
         let read = READ.take();
-        for setting in lock.family.settings.iter().filter(|it| !read.contains(it.name)) {
+        for setting in lock.family.settings.iter().filter(|setting| !read.contains(setting.name)) {
             assert!(
                 why_ignored(&config, setting.name).is_some(),
                 "{} never reads {}",
@@ -80,7 +82,7 @@ fn the_model_reads_every_other_setting() {
 #[test]
 fn each_setting_has_one_entry() {
     for advice in all() {
-        assert_eq!(all().filter(|it| it.setting.name == advice.setting.name).count(), 1, "{advice:?}");
+        assert_eq!(all().filter(|other| other.setting.name == advice.setting.name).count(), 1, "{advice:?}");
     }
 }
 
@@ -90,7 +92,7 @@ fn the_released_profiles_agree_with_the_tables() {
         for safeguard in lock.profile().safeguards {
             let hazard = if safeguard.is_for_failover { Hazard::AsyncReplication } else { Hazard::Crash };
             let SettingKind::Choice(words) = safeguard.setting.kind else { panic!("{safeguard:?}") };
-            let safe = on(safeguard.setting).and_then(|it| it.safe_values(hazard));
+            let safe = on(safeguard.setting).and_then(|advice| advice.safe_values(hazard));
             assert_eq!(safe, Some(&[words[safeguard.value as usize]][..]), "{}", lock.name);
         }
     }

@@ -118,7 +118,7 @@ fn figure_8(flaw: Option<Flaw>) -> Network {
     let old = network.members[1].log().last().index;
     let is_old_for_s3 = |to, message: &Message<_>| match &message.rpc {
         Rpc::AppendEntries { entries, .. } if to == MemberId(2) => {
-            entries.iter().all(|it| it.place.index <= old)
+            entries.iter().all(|entry| entry.place.index <= old)
         }
         _ => true,
     };

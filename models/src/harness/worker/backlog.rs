@@ -50,7 +50,7 @@ impl Backlog {
         // The job is at the front, unless it was recently moved to the back.
         if pending.front() == Some(&job) {
             pending.pop_front();
-        } else if let Some(index) = pending.iter().rposition(|it| *it == job) {
+        } else if let Some(index) = pending.iter().rposition(|other| *other == job) {
             pending.remove(index);
         }
     }

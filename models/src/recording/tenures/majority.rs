@@ -109,9 +109,9 @@ impl Majority {
     /// Records a tenure of zero length if the key in `tenure` completes a majority only together with lost keys.
     fn record_broken_majority(&self, votes: &Votes, tenure: Tenure) {
         let Tenure { server, lock, hold, .. } = tenure;
-        let lost = || votes.lost.iter().filter(|it| it.end.hold == hold);
+        let lost = || votes.lost.iter().filter(|key| key.end.hold == hold);
         let kept = votes.keys.values().filter(|key| key.hold == hold).map(|key| key.promised_ns);
-        let promises: Vec<u64> = kept.chain(lost().map(|it| it.promised_ns)).collect();
+        let promises: Vec<u64> = kept.chain(lost().map(|key| key.promised_ns)).collect();
         let (Some(LostKey { end, .. }), true) = (lost().next(), promises.len() == self.quorum()) else {
             return;
         };
@@ -126,13 +126,13 @@ impl Majority {
     /// Applies one server's event to its key.
     fn update_key(&self, votes: &mut Votes, server: NodeId, event: &Event, deadline_ms: Option<i64>) {
         let now_ns = self.recorder.probe().now_ns();
-        votes.lost.retain(|it| now_ns < it.promised_ns);
+        votes.lost.retain(|key| now_ns < key.promised_ns);
         match event {
             Event::Grant(tenure) | Event::Renew(tenure) | Event::Revive(tenure) => {
                 let Tenure { hold, by, ttl_ns, .. } = *tenure;
                 let promised_ns = now_ns.saturating_add(ttl_ns.unwrap_or(0));
                 votes.keys.insert(server, Key { hold, deadline_ms, by, promised_ns });
-                votes.lost.retain(|it| (it.end.server, it.end.hold) != (server, hold));
+                votes.lost.retain(|key| (key.end.server, key.end.hold) != (server, hold));
             }
             Event::End(end) => {
                 let Some(Key { promised_ns, .. }) = votes.keys.remove(&server) else { return };
@@ -141,7 +141,7 @@ impl Majority {
                     EndCause::Expired => EndCause::Clock,
                     EndCause::Clock | EndCause::Forgotten | EndCause::Evicted => end.cause,
                     // The cleanup of an earlier attempt that had the same value.
-                    EndCause::Released if end.by.hold.is_some_and(|it| it != end.hold) => end.cause,
+                    EndCause::Released if end.by.hold.is_some_and(|sender| sender != end.hold) => end.cause,
                     EndCause::Released | EndCause::Deleted | EndCause::Extended => return,
                 };
                 if votes.owner != Some(end.hold) {
@@ -233,10 +233,17 @@ impl TenureObserver for Majority {
                 (tenure.server, tenure.lock)
             }
             Event::End(end) => (end.server, end.lock),
-            Event::Authority(it) if it.acknowledges => {
+            Event::Authority(authority) if authority.acknowledges => {
                 // The server restarted and recovered the grant from disk.
                 let (token, ttl_ns, by) = (None, None, By::default());
-                let revived = Tenure { server: it.server, lock: it.lock, hold: it.hold, token, ttl_ns, by };
+                let revived = Tenure {
+                    server: authority.server,
+                    lock: authority.lock,
+                    hold: authority.hold,
+                    token,
+                    ttl_ns,
+                    by,
+                };
                 return self.hear(Event::Revive(revived), deadline_ms);
             }
             _ => return self.recorder.push(event),

@@ -11,7 +11,7 @@ use crate::resources::fence::Memory;
 
 /// The effect of one request.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Change {
+pub(crate) struct LedgerChange {
     /// The write or charge, if any.
     value: Option<Value>,
     /// The highest token seen after the request.
@@ -20,7 +20,7 @@ pub(crate) struct Change {
     key: Option<u64>,
 }
 
-impl Change {
+impl LedgerChange {
     /// Derives the change from a request's history event and the resulting fence state.
     pub(super) fn by(event: &Event, memory: &Memory) -> Self {
         let (value, key) = match event {
@@ -28,7 +28,7 @@ impl Change {
             _ => (None, None),
         };
         let key = key.filter(|key| memory.keys.contains(key));
-        Change { value, bar: memory.bar, serial: memory.serial, key }
+        LedgerChange { value, bar: memory.bar, serial: memory.serial, key }
     }
 
     pub(super) fn redo(&self, state: &mut State) {
@@ -48,21 +48,21 @@ impl Ledger {
     /// Also returns the request's change, if it makes one.
     pub(crate) fn prepare(
         &mut self,
-        uncommitted: &[Change],
+        uncommitted: &[LedgerChange],
         traced: &Traced<Request>,
-    ) -> (Event, Response, Option<Change>) {
+    ) -> (Event, Response, Option<LedgerChange>) {
         let mut view = self.state.excerpt(&traced.request);
         uncommitted.iter().for_each(|change| change.redo(&mut view));
         let before = (view.record.version, view.memory.bar());
         let committed = std::mem::replace(&mut self.state, view);
         let (event, response) = self.handle(traced);
         let State { record, memory, .. } = std::mem::replace(&mut self.state, committed);
-        let change = ((record.version, memory.bar()) != before).then(|| Change::by(&event, &memory));
+        let change = ((record.version, memory.bar()) != before).then(|| LedgerChange::by(&event, &memory));
         (event, response, change)
     }
 
     /// Applies the changes of a transaction.
-    pub(crate) fn commit(&mut self, changes: &[Change]) {
+    pub(crate) fn commit(&mut self, changes: &[LedgerChange]) {
         changes.iter().for_each(|change| change.redo(&mut self.state));
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use fencepost_sim::{Disk, DiskError, Node, NodeId, World};
 use serde::Serialize;
 
-use super::{Change, State};
+use super::{LedgerChange, State};
 
 const FILE: &str = "ledger.jsonl";
 /// The delay before retrying after an I/O error or a full disk.
@@ -35,7 +35,7 @@ impl Log {
         let first = lines.next().expect("a log is never empty");
         let mut state = serde_json::from_slice(first).expect("a complete line is valid JSON");
         for line in lines {
-            let change: Change = serde_json::from_slice(line).expect("a complete line is valid JSON");
+            let change: LedgerChange = serde_json::from_slice(line).expect("a complete line is valid JSON");
             change.redo(&mut state);
         }
         self.rewrite(&state).await;
@@ -43,7 +43,7 @@ impl Log {
     }
 
     /// Appends a change and waits until it is durable. `state` is the state after the change.
-    pub(super) async fn store(&self, change: &Change, state: &State) {
+    pub(super) async fn store(&self, change: &LedgerChange, state: &State) {
         if self.append(&line(change)).await.is_err() {
             self.rewrite(state).await;
         }
@@ -101,8 +101,8 @@ mod tests {
                 };
                 let (hold, worker) = (Some(Hold(1)), WorkerId(0));
                 let (event, _) = ledger.handle(&Traced { op: OpId(step), worker, hold, request });
-                let change = line(&Change::by(&event, &ledger.state.memory));
-                serde_json::from_slice::<Change>(&change).unwrap().redo(&mut redone);
+                let change = line(&LedgerChange::by(&event, &ledger.state.memory));
+                serde_json::from_slice::<LedgerChange>(&change).unwrap().redo(&mut redone);
                 assert_eq!(redone, ledger.state, "{} after step {step}", fence.name);
             }
             assert!(redone.record.version > 0, "{}", fence.name);

@@ -251,7 +251,11 @@ impl Lock for LockClient {
         let (mut sent_ns, _in_heartbeat) = (self.now_ns(), InHeartbeat(&item));
         item.beat_ns.set(sent_ns);
         item.is_in_heartbeat.set(true);
-        match self.send(context, Some((Phase::Renew, self.is_mine(&item)))).await.map(|it| it.response) {
+        match self
+            .send(context, Some((Phase::Renew, self.is_mine(&item))))
+            .await
+            .map(|answered| answered.response)
+        {
             Ok(Response { written: true, record: Some(written), .. }) => item.version.set(written.version),
             Ok(_) if self.is(STANDARD) => return Ok(Renewed::NotOwner),
             Ok(_) => {

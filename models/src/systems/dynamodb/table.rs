@@ -41,7 +41,7 @@ impl Message for Call {
     }
 
     fn label(&self) -> Option<Label> {
-        Some(Label::Named(match self.0.request.write.as_ref().map(|it| it.phase) {
+        Some(Label::Named(match self.0.request.write.as_ref().map(|write| write.phase) {
             None => "GetItem",
             Some(Phase::Acquire) => "PutItem",
             Some(Phase::Renew) => "UpdateItem",
@@ -81,7 +81,7 @@ async fn serve(node: Node, table: Rc<Table>) {
 impl Table {
     fn execute(&self, node: &Node, traced: &Traced<Request>) -> Response {
         let (mut items, by, key) = (self.items.borrow_mut(), traced.header().by(), traced.request.key);
-        let write = traced.request.write.as_ref().filter(|it| it.applies_to(items.get(&key)));
+        let write = traced.request.write.as_ref().filter(|write| write.applies_to(items.get(&key)));
         if let Some(write) = write {
             let item = write.record(node, items.remove(&key).as_ref(), by.hold, 0);
             items.extend(item.clone().map(|item| (key, item)));

@@ -131,7 +131,7 @@ impl Server {
 
     /// Waits until the key that existed at `revision` is deleted or recreated.
     async fn wait_for_delete(&self, key: &str, revision: u64) {
-        let exists = |store: &Store| store.get(key).is_some_and(|it| it.create_revision <= revision);
+        let exists = |store: &Store| store.get(key).is_some_and(|entry| entry.create_revision <= revision);
         // A lagging server may not have the key yet.
         self.member.until(|store| store.revision() >= revision && !exists(store)).await;
     }

@@ -128,8 +128,9 @@ impl LeaseLock {
         duration: Duration,
     ) -> Result<Option<Written>, NoReply> {
         let header = context.header();
-        let is_own =
-            |it: &Lease| it.spec.holder == header.hold || self.shares_identity && it.spec.holder.is_some();
+        let is_own = |lease: &Lease| {
+            lease.spec.holder == header.hold || self.shares_identity && lease.spec.holder.is_some()
+        };
         while let Some(lease) = self.get(&header).await?.filter(is_own) {
             // A renewal writes the identity that it found, even if that stands for another candidate's grant.
             let holder = holder.and(lease.spec.holder);

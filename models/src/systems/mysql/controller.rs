@@ -82,7 +82,8 @@ impl Controller {
             }
             let Some(other) = self.follow(1 - source).await else { continue };
             // A server that has not rejoined since the last failover would undo it.
-            let is_eligible = !other.leads && timeline.is_some_and(|it| other.position.0 >= it);
+            let (other_timeline, _) = other.position;
+            let is_eligible = !other.leads && timeline.is_some_and(|timeline| other_timeline >= timeline);
             if is_eligible && self.has_elapsed(self.silent_since_ns, self.timers.failover) {
                 self.decision.set(Decision { source: 1 - source, timeline: None });
                 self.silent_since_ns = None;

@@ -119,7 +119,8 @@ impl Service for Replicated {
         let (hosts, waits_for_standby) = ([world.add_host(), world.add_host()], semi_sync != "off");
         let topology = Topology::Replicated { waits_for_standby };
         let group = Group::add(world, recorder, config, ("mysql", &hosts), &plan, topology);
-        let [failover, rebuild] = [&FAILOVER_AFTER, &REBUILD_AFTER].map(|it| config.settings.duration(it));
+        let [failover, rebuild] =
+            [&FAILOVER_AFTER, &REBUILD_AFTER].map(|setting| config.settings.duration(setting));
         controller::add(
             world,
             [group.servers[0], group.servers[1]],

@@ -194,7 +194,7 @@ pub(crate) const LOCKS: &[LockInfo] = &{
 };
 
 pub(super) fn variant(lock: &LockInfo) -> &'static Variant {
-    VARIANTS.iter().find(|it| it.info.name == lock.name).expect("a lock of this family")
+    VARIANTS.iter().find(|variant| variant.info.name == lock.name).expect("a lock of this family")
 }
 
 pub(super) fn algorithm(lock: &LockInfo) -> Algorithm {

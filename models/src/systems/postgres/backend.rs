@@ -55,7 +55,7 @@ impl Backend {
     ) -> Self {
         let idle = settings.keepalives_idle;
         connection.set_keepalive(Some(Keepalive { idle, ..Keepalive::default() }));
-        connection.set_user_timeout(Some(settings.user_timeout).filter(|it| !it.is_zero()));
+        connection.set_user_timeout(Some(settings.user_timeout).filter(|timeout| !timeout.is_zero()));
         let alarms = Rc::new(Alarms::new(node, settings.dialect.has_wall_clock_timers));
         database.sessions.borrow_mut().insert(id, alarms.clone());
         Backend {
@@ -169,7 +169,7 @@ impl Backend {
     /// Calls a ledger function. A write or charge locks the ledger until the transaction ends.
     async fn call_ledger(&self, request: Traced<ledger::Request>) -> Result<ledger::Response, SqlError> {
         self.begin(None, false);
-        if self.with(|it| it.has_failed) {
+        if self.with(|transaction| transaction.has_failed) {
             return Err(FAILED_TRANSACTION);
         }
         let is_change = match request.request {
@@ -185,8 +185,13 @@ impl Backend {
             self.snapshot();
         }
         let ledger_store = self.database.ledger_store.as_ref().ok_or(UNDEFINED)?;
-        let response = self.with(|it| {
-            ledger_store.call(&mut it.pending_update, it.level, it.ledger_snapshot.as_ref(), &request)
+        let response = self.with(|transaction| {
+            ledger_store.call(
+                &mut transaction.pending_update,
+                transaction.level,
+                transaction.ledger_snapshot.as_ref(),
+                &request,
+            )
         });
         if !self.is_in_block() {
             self.commit().await?;

@@ -76,8 +76,8 @@ impl Lock for PostgresLock {
 
     fn for_lock(&self, lock: LockId) -> Self {
         match self {
-            PostgresLock::Kept(it) => PostgresLock::Kept(it.for_lock(lock)),
-            PostgresLock::Lease(it) => PostgresLock::Lease(it.for_lock(lock)),
+            PostgresLock::Kept(client) => PostgresLock::Kept(client.for_lock(lock)),
+            PostgresLock::Lease(client) => PostgresLock::Lease(client.for_lock(lock)),
         }
     }
 

@@ -169,7 +169,8 @@ impl Database {
     fn define(&self, statement: &Statement) {
         match statement {
             Statement::CreateTable { name, columns } => {
-                let column = |it: &Column| Column { name: it.name.clone(), is_unique: it.is_unique };
+                let column =
+                    |declared: &Column| Column { name: declared.name.clone(), is_unique: declared.is_unique };
                 let columns = columns.iter().map(column).collect();
                 self.tables.borrow_mut().push(Table::new(name.clone(), columns));
             }
@@ -180,7 +181,7 @@ impl Database {
                 let table = self.table(table).expect("the schema defines the table");
                 let mut tables = self.tables.borrow_mut();
                 for row in rows {
-                    let value = |it: &Expr| match it {
+                    let value = |expr: &Expr| match expr {
                         Expr::Value(value) => value.clone(),
                         _ => panic!("schema rows must contain only literals"),
                     };

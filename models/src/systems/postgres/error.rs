@@ -20,7 +20,9 @@ impl fmt::Display for SqlError {
 impl SqlError {
     /// Returns whether the error terminates the session.
     pub(super) fn is_fatal(self) -> bool {
-        [IDLE_IN_TRANSACTION, IDLE_SESSION, CONNECTION_LOST, TERMINATED].iter().any(|it| it.code == self.code)
+        [IDLE_IN_TRANSACTION, IDLE_SESSION, CONNECTION_LOST, TERMINATED]
+            .iter()
+            .any(|fatal| fatal.code == self.code)
     }
 }
 

@@ -13,7 +13,7 @@ use crate::base::rpc::Traced;
 use crate::harness::config::RunConfig;
 use crate::recording::recorder::Recorder;
 use crate::resources::fence::Fence;
-use crate::resources::ledger::{Change, Ledger, LedgerRecorder, Request, Response};
+use crate::resources::ledger::{Ledger, LedgerChange, LedgerRecorder, Request, Response};
 
 /// Ledger state that outlives a server process: the initial configuration and the recorder.
 ///
@@ -55,7 +55,7 @@ pub(super) struct LedgerSnapshot {
 /// A transaction's uncommitted changes and their events.
 #[derive(Debug, Default)]
 pub(super) struct PendingUpdate {
-    pub(super) changes: Vec<Change>,
+    pub(super) changes: Vec<LedgerChange>,
     events: Vec<Event>,
     /// The subtransaction level of each change, in ascending order.
     levels: Vec<u32>,
@@ -64,7 +64,7 @@ pub(super) struct PendingUpdate {
 impl PendingUpdate {
     /// Discards the changes of subtransaction `level` and above. Returns `None` if no change remains.
     pub(super) fn below(mut self, level: u32) -> Option<Self> {
-        let kept = self.levels.partition_point(|it| *it < level);
+        let kept = self.levels.partition_point(|made_at| *made_at < level);
         self.changes.truncate(kept);
         self.events.truncate(kept);
         self.levels.truncate(kept);
@@ -90,7 +90,7 @@ impl LedgerStore {
     }
 
     /// Replays a transaction from the WAL.
-    pub(super) fn replay(&self, changes: &[Change]) {
+    pub(super) fn replay(&self, changes: &[LedgerChange]) {
         self.ledger.borrow_mut().commit(changes);
     }
 
@@ -116,7 +116,7 @@ impl LedgerStore {
         snapshot: Option<&LedgerSnapshot>,
         traced: &Traced<Request>,
     ) -> Response {
-        let uncommitted = pending_update.as_ref().map_or(&[][..], |it| &it.changes);
+        let uncommitted = pending_update.as_ref().map_or(&[][..], |update| &update.changes);
         let (mut event, mut response, change) = self.ledger.borrow_mut().prepare(uncommitted, traced);
         if let Some(snapshot) = snapshot.filter(|_| uncommitted.is_empty()) {
             self.rewind(snapshot, &mut event, &mut response);

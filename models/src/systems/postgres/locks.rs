@@ -181,7 +181,9 @@ impl Locks {
 
     /// Cancels a queued request.
     pub(super) fn leave(&self, what: Lockable, ticket: Ticket) {
-        self.change(what, |entry| entry.dequeue(entry.queue.iter().position(|it| it.ticket == ticket)?));
+        self.change(what, |entry| {
+            entry.dequeue(entry.queue.iter().position(|waiter| waiter.ticket == ticket)?)
+        });
     }
 
     /// Releases one session-scoped hold. Returns `false` if there was none.
@@ -274,8 +276,9 @@ impl Locks {
         }
         let mut unvisited = BTreeMap::new();
         for entry in contended {
-            unvisited
-                .extend(entry.queue.iter().enumerate().map(|(index, it)| (it.request.by, (entry, index))));
+            unvisited.extend(
+                entry.queue.iter().enumerate().map(|(index, waiter)| (waiter.request.by, (entry, index))),
+            );
         }
         let mut scanned = BTreeMap::new();
         let mut stack = Vec::from_iter(unvisited.remove(&session));

@@ -105,12 +105,12 @@ impl Member {
 
     fn status(&self) -> ServerStatus {
         let database = self.database.borrow();
-        let position = |it: &Rc<Database>| (it.wal.timeline(), it.wal.length());
+        let position = |database: &Rc<Database>| (database.wal.timeline(), database.wal.length());
         ServerStatus {
-            leads: database.as_ref().is_some_and(|it| !it.is_standby.get()),
+            leads: database.as_ref().is_some_and(|database| !database.is_standby.get()),
             position: database.as_ref().map_or((0, 0), position),
-            standby: database.as_ref().and_then(|it| it.standbys.connected()),
-            is_in_sync: database.as_ref().is_some_and(|it| it.standbys.is_in_sync()),
+            standby: database.as_ref().and_then(|database| database.standbys.connected()),
+            is_in_sync: database.as_ref().is_some_and(|database| database.standbys.is_in_sync()),
         }
     }
 

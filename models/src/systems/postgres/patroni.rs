@@ -125,10 +125,14 @@ impl Patroni {
             config,
             own: with.server,
             server: Rpc::new(&node, with.server, POSTGRES.control, retry_timeout).idly(),
-            others: with.others.iter().map(|it| Rpc::new(&node, *it, REST, REST_TIMEOUT).idly()).collect(),
+            others: with
+                .others
+                .iter()
+                .map(|peer| Rpc::new(&node, *peer, REST, REST_TIMEOUT).idly())
+                .collect(),
             store: Rpc::new(&node, with.store, STORE, retry_timeout / 3).idly(),
             watch: Rpc::new(&node, with.store, STORE, loop_wait).idly(),
-            watchdog: with.watchdog.map(|it| Rpc::new(&node, it, WATCHDOG, retry_timeout).idly()),
+            watchdog: with.watchdog.map(|watchdog| Rpc::new(&node, watchdog, WATCHDOG, retry_timeout).idly()),
             leads: Cell::new(false),
             down_since_ns: Cell::new(None),
         };
@@ -247,7 +251,7 @@ impl Patroni {
             own = started;
         }
         for other in &self.others {
-            let is_ahead = |it: ServerStatus| it.leads || it.position > own.reply.position;
+            let is_ahead = |status: ServerStatus| status.leads || status.position > own.reply.position;
             if other.call(ControlRequest::Status).await.is_ok_and(|other| is_ahead(other.reply))
                 && !own.reply.leads
             {

@@ -33,7 +33,9 @@ pub(super) type AllPrepared = BTreeMap<Name, Prepared>;
 
 impl Database {
     fn next_owner(&self) -> BackendId {
-        BackendId(self.prepared.borrow().values().map(|it| it.owner.0).min().unwrap_or(u32::MAX) - 1)
+        BackendId(
+            self.prepared.borrow().values().map(|prepared| prepared.owner.0).min().unwrap_or(u32::MAX) - 1,
+        )
     }
 
     /// Restores a prepared transaction from the WAL, after a restart or on a standby.
@@ -72,7 +74,10 @@ impl Backend {
     /// `PREPARE TRANSACTION`: logs the transaction with its locks, and detaches it from the session.
     pub(super) async fn prepare(&self, name: &Name) -> Result<(), SqlError> {
         let is_fit = !self.database.prepared.borrow().contains_key(name);
-        if !self.is_in_block() || self.with(|it| it.has_failed || it.pending_update.is_some()) || !is_fit {
+        if !self.is_in_block()
+            || self.with(|transaction| transaction.has_failed || transaction.pending_update.is_some())
+            || !is_fit
+        {
             self.roll_back();
             return Err(UNDEFINED);
         }

@@ -133,8 +133,10 @@ impl Records {
         let owner = self.tenures.owner(server, lock);
         if let Some(owner) = owner.filter(|owner| new.is_none_or(|new| new.owner != *owner)) {
             let is_over = old.and_then(Lease::until_ms).is_some_and(|until_ms| until_ms <= wall_ms);
-            let was_over =
-                old.and_then(|it| it.until_ns).zip(commit.read).is_some_and(|(ns, it)| ns < it.wall_ns);
+            let was_over = old
+                .and_then(|lease| lease.until_ns)
+                .zip(commit.read)
+                .is_some_and(|(until_ns, read)| until_ns < read.wall_ns);
             let is_resumed =
                 old.zip(new).is_some_and(|(old, new)| OwnerId::is_same_client(old.client, new.client));
             let cause = match new {
@@ -189,13 +191,12 @@ pub(super) fn expose(node: &Node, database: &Rc<Database>, is_replicated: bool) 
         } else {
             "server"
         });
-        let row = database
-            .tables
-            .borrow()
-            .get(LEASE)
-            .and_then(|it| it.newest(u64::from(state.lock.0) + 1, TransactionId(0)).1);
+        let row = database.tables.borrow().get(LEASE).and_then(|table| {
+            let (_, row) = table.newest(u64::from(state.lock.0) + 1, TransactionId(0));
+            row
+        });
         let lease = row.as_ref().and_then(Lease::of);
-        match lease.filter(|it| it.until_ms().is_none_or(|until_ms| clock.wall_ms() <= until_ms)) {
+        match lease.filter(|lease| lease.until_ms().is_none_or(|until_ms| clock.wall_ms() <= until_ms)) {
             Some(Lease { owner, until_ns, .. }) => {
                 let is_synced =
                     lsn.first(owner, database.wal.length() as u64) <= database.wal.flushed() as u64;
@@ -279,7 +280,7 @@ impl Observer for Records {
         if let Some(hold) = self
             .tenures
             .owner(self.server(), lock)
-            .filter(|hold| !is_own || last.hold.is_some_and(|it| it < *hold))
+            .filter(|hold| !is_own || last.hold.is_some_and(|last_hold| last_hold < *hold))
         {
             self.tenures.end(self.server(), lock, hold, EndCause::Released, By { op: None, hold: last.hold });
         }

@@ -99,7 +99,7 @@ impl Standbys {
     pub(super) fn is_in_sync(&self) -> bool {
         self.awaited_from
             .get()
-            .is_some_and(|lsn| self.connected.borrow().values().any(|it| it.flushed >= lsn))
+            .is_some_and(|lsn| self.connected.borrow().values().any(|standby| standby.flushed >= lsn))
     }
 
     /// Sets whether commits wait for a standby. `lsn` is the current end of the WAL.

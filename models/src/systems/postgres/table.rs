@@ -86,7 +86,9 @@ impl Table {
     pub(super) fn newest(&self, row: u64, own: TransactionId) -> (u64, Option<Row>) {
         let Some(versions) = self.rows.get(&row) else { return (0, None) };
         match &versions.pending {
-            Some(pending) if pending.by == own => (u64::MAX, pending.done.last().and_then(|it| it.1.clone())),
+            Some(pending) if pending.by == own => {
+                (u64::MAX, pending.done.last().and_then(|(_, row)| row.clone()))
+            }
             _ => versions.committed.last().cloned().unwrap_or_default(),
         }
     }

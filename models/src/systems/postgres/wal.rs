@@ -13,7 +13,7 @@ use super::locks::{Lockable, Strength};
 use super::settings::Settings;
 use super::value::Value;
 use crate::base::signal::Signal;
-use crate::resources::ledger::Change;
+use crate::resources::ledger::LedgerChange;
 
 /// A WAL record.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -21,7 +21,7 @@ pub(super) enum Record {
     /// A committed transaction's changes as (table, row, new value). `None` is a deletion.
     Commit(Vec<(usize, u64, Option<Vec<Value>>)>),
     /// A committed transaction's changes to the ledger.
-    Ledger(Vec<Change>),
+    Ledger(Vec<LedgerChange>),
     /// The highest value reserved for a sequence.
     Sequence(String, i64),
     /// A prepared transaction, with its changes and locks.
@@ -67,7 +67,8 @@ impl Wal {
     }
 
     pub(super) fn length(&self) -> usize {
-        self.disk.length(self.file).unwrap_or(0) + self.buffer.as_ref().map_or(0, |it| it.borrow().len())
+        self.disk.length(self.file).unwrap_or(0)
+            + self.buffer.as_ref().map_or(0, |buffer| buffer.borrow().len())
     }
 
     pub(super) fn flushed(&self) -> usize {
@@ -126,7 +127,7 @@ impl Wal {
 
     /// Waits until all records inserted so far are durable.
     pub(super) async fn flush(&self) -> Result<(), DiskError> {
-        if let Some(buffered) = self.buffer.as_ref().map(RefCell::take).filter(|it| !it.is_empty()) {
+        if let Some(buffered) = self.buffer.as_ref().map(RefCell::take).filter(|bytes| !bytes.is_empty()) {
             self.append(&buffered)?;
         }
         let length = self.length();

@@ -178,8 +178,8 @@ impl Topology for Cluster {
     ) -> Self {
         let settings = &config.settings;
         let own = (1..=1 + settings.count(&REPLICAS)).map(|number| (format!("redis-{number}"), 0));
-        let others =
-            ["shard", "shard-replica"].map(|stem| (1..SHARDS).map(move |it| (format!("{stem}-{it}"), it)));
+        let others = ["shard", "shard-replica"]
+            .map(|stem| (1..SHARDS).map(move |shard| (format!("{stem}-{shard}"), shard)));
         let layout: Rc<Layout> = Rc::new(own.chain(others.into_iter().flatten()).collect());
         let cluster = Config {
             node_timeout_ms: settings.duration(&NODE_TIMEOUT).as_millis() as i64,

@@ -36,7 +36,7 @@ struct Waiter {
 
 impl Waiters {
     pub(super) fn need_local_fsync(&self) -> bool {
-        self.all.borrow().iter().any(|it| it.wanted.local > 0)
+        self.all.borrow().iter().any(|waiter| waiter.wanted.local > 0)
     }
 
     /// Fails every waiter with `UNBLOCKED` when the server is demoted. Their writes may or may not survive.
@@ -58,9 +58,9 @@ impl Server {
             return client.send(Reply::Error(RedisError::NoAppendonly));
         };
         let replication = self.replication();
-        let offset = replication.as_ref().map_or(0, |it| it.offset());
-        let connected =
-            (wanted == Copies::CONNECTED).then(|| replication.as_ref().map_or(0, |it| it.connected()));
+        let offset = replication.as_ref().map_or(0, |replication| replication.offset());
+        let connected = (wanted == Copies::CONNECTED)
+            .then(|| replication.as_ref().map_or(0, |replication| replication.connected()));
         let number = self.waiters.count.replace(self.waiters.count.get() + 1);
         self.waiters.all.borrow_mut().push(Waiter { number, client, wanted, connected, offset, fed });
         if let Some(replication) = replication {
@@ -73,19 +73,19 @@ impl Server {
         // Zero means no timeout.
         if !timeout.is_zero() {
             self.node.sleep(timeout).await;
-            self.unblock_waiters(|it| it.number == number);
+            self.unblock_waiters(|waiter| waiter.number == number);
         }
     }
 
     pub(super) fn unblock_satisfied_waiters(&self) {
-        self.unblock_waiters(|it| {
-            let (local, replicas) = self.copies(it);
-            local >= it.wanted.local && replicas >= it.connected.unwrap_or(it.wanted.replicas)
+        self.unblock_waiters(|waiter| {
+            let (local, replicas) = self.copies(waiter);
+            local >= waiter.wanted.local && replicas >= waiter.connected.unwrap_or(waiter.wanted.replicas)
         });
     }
 
     fn unblock_waiters(&self, predicate: impl Fn(&Waiter) -> bool) {
-        for waiter in self.waiters.all.borrow_mut().extract_if(.., |it| predicate(it)) {
+        for waiter in self.waiters.all.borrow_mut().extract_if(.., |waiter| predicate(waiter)) {
             let (local, replicas) = self.copies(&waiter);
             waiter.client.send(match waiter.connected {
                 Some(connected) => Reply::Integers([connected.into(), replicas.into()]),
@@ -98,7 +98,8 @@ impl Server {
     /// Returns the number of local and replica copies of the waiter's writes.
     fn copies(&self, waiter: &Waiter) -> (u32, u32) {
         let is_synced = self.persistence.synced().is_some_and(|synced| synced >= waiter.fed);
-        let of_replicas = |it: Rc<dyn Replication>| it.copies(waiter.offset, waiter.wanted.on_disk);
+        let of_replicas =
+            |replication: Rc<dyn Replication>| replication.copies(waiter.offset, waiter.wanted.on_disk);
         (is_synced.into(), self.replication().map_or(0, of_replicas))
     }
 }

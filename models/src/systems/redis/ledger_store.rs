@@ -28,7 +28,7 @@ type RevisionId = Option<usize>;
 /// The ledger after one change. Revisions form a tree, because a server that has lost writes continues from an older one.
 struct Revision {
     parent: RevisionId,
-    change: ledger::Change,
+    change: ledger::LedgerChange,
 }
 
 /// The revisions of the ledger on all servers of a run, and the one that the history shows.

@@ -78,12 +78,13 @@ impl Policy {
 impl Memory {
     /// `default` is the `maxmemory-policy` of a server on which it was never set.
     pub(super) fn new(settings: &Settings, default: &str, keys: &Keyspace, now_ms: i64) -> Self {
-        let policy = match Some(settings.choice(&POLICY)).filter(|it| *it != "full").unwrap_or(default) {
-            "allkeys-lru" => Policy::AllkeysLru,
-            "volatile-lru" => Policy::VolatileLru,
-            "noeviction" => Policy::Noeviction,
-            _ => Policy::Enough,
-        };
+        let policy =
+            match Some(settings.choice(&POLICY)).filter(|choice| *choice != "full").unwrap_or(default) {
+                "allkeys-lru" => Policy::AllkeysLru,
+                "volatile-lru" => Policy::VolatileLru,
+                "noeviction" => Policy::Noeviction,
+                _ => Policy::Enough,
+            };
         let turnover_ms = i64::try_from(settings.duration(&TURNOVER).as_millis()).unwrap_or(i64::MAX);
         let loaded = keys.living(now_ms).filter(|_| policy.evicts());
         let touched_ms = loaded.map(|(key, ..)| (key.clone(), now_ms)).collect();

@@ -71,7 +71,7 @@ impl Directory {
     }
 
     fn new(node: &Node, nodes: &[NodeId], service: &'static str, stride: usize) -> Rc<Self> {
-        let all = nodes.iter().map(|it| Rpc::new(node, *it, service, DISCOVERY_TIMEOUT)).collect();
+        let all = nodes.iter().map(|server| Rpc::new(node, *server, service, DISCOVERY_TIMEOUT)).collect();
         Rc::new(Directory { all, first: Cell::new(0), stride })
     }
 
@@ -167,7 +167,8 @@ impl Primary {
                 Some(deadline) => Box::pin(self.execute_once_by(context, command.clone(), deadline)).await,
             }
         };
-        let answered = self.driver.send(deadline.map_or(u64::MAX, |it| it.at_ns), attempt).await?;
+        let answered =
+            self.driver.send(deadline.map_or(u64::MAX, |deadline| deadline.at_ns), attempt).await?;
         // An earlier attempt may have deleted the key, so the outcome is indeterminate.
         if answered.may_be_repeat && is_release(&command) && answered.response.reply == Reply::Integer(0) {
             return Err(NoReply::TimedOut);

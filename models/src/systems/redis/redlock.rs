@@ -264,7 +264,7 @@ impl Redlock {
         {
             let (reply, _, rest) = select_all(pending).await;
             let reply = reply.unwrap_or(Err(NoReply::Disconnected));
-            yes += usize::from(reply.as_ref().is_ok_and(|it| is_success(&it.reply)));
+            yes += usize::from(reply.as_ref().is_ok_and(|replied| is_success(&replied.reply)));
             replies.push(reply);
             pending = rest;
         }

@@ -201,8 +201,8 @@ impl Sentinel {
     /// Returns `true` if this Sentinel has yet to act on a fault.
     fn is_recovering(&self) -> bool {
         let primary = self.conf.primary;
-        let is_astray = |(id, it): (&NodeId, &Server)| {
-            !it.is_down() && it.follows() != (*id != primary).then_some(primary)
+        let is_astray = |(id, server): (&NodeId, &Server)| {
+            !server.is_down() && server.follows() != (*id != primary).then_some(primary)
         };
         self.tilt.is_on()
             || self.failover.is_some()

@@ -223,7 +223,9 @@ impl Server {
                 link = match select(pin!(self.node.connect_idly(leader, PORT)), pin!(self.node.idle(TICK)))
                     .await
                 {
-                    Either::Left((link, _)) => link.ok().inspect(|it| it.set_user_timeout(Some(SYNC_LIMIT))),
+                    Either::Left((link, _)) => {
+                        link.ok().inspect(|link| link.set_user_timeout(Some(SYNC_LIMIT)))
+                    }
                     Either::Right(_) => None,
                 };
             }

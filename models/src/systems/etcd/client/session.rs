@@ -173,7 +173,7 @@ impl Session {
         let lull = Lull::of(&self.node);
         let next_action = || {
             let Lease { acked_ns, ttl_ns, .. } = self.lease.get()?;
-            let due_ns = acked_ns + self.interval_ns.map_or(ttl_ns, |it| it.min(ttl_ns));
+            let due_ns = acked_ns + self.interval_ns.map_or(ttl_ns, |interval_ns| interval_ns.min(ttl_ns));
             Some(Duration::from_nanos((due_ns - self.clock_ns()).max(0).unsigned_abs()))
         };
         while let Some(lease) = self.lease.get().filter(|lease| lease.id == id) {

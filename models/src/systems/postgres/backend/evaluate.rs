@@ -114,8 +114,12 @@ impl Backend {
     }
 
     async fn subquery(&self, context: &QueryContext<'_>, select: &Select) -> Result<Found, SqlError> {
-        let known =
-            context.done.borrow().iter().find(|(it, _)| std::ptr::eq(*it, select)).map(|it| it.1.clone());
+        let known = context
+            .done
+            .borrow()
+            .iter()
+            .find(|(query, _)| std::ptr::eq(*query, select))
+            .map(|(_, rows)| rows.clone());
         if let Some(rows) = known {
             return Ok(rows);
         }
@@ -125,19 +129,20 @@ impl Backend {
     }
 
     fn use_time(&self, reading: Reading) -> Value {
-        self.with(|it| it.read = Some(reading));
+        self.with(|transaction| transaction.read = Some(reading));
         Value::Time(reading.wall_ns)
     }
 
     async fn call(&self, function: &str, arguments: &[Value]) -> Result<Value, SqlError> {
-        if let Some(rest) = function.strip_prefix("pg_").and_then(|it| it.strip_prefix("try_").or(Some(it))) {
+        if let Some(rest) = function.strip_prefix("pg_").map(|name| name.strip_prefix("try_").unwrap_or(name))
+        {
             let wait_policy = if function.contains("_try_") { WaitPolicy::Skips } else { WaitPolicy::Waits };
             if let Some(value) = self.advisory(rest, wait_policy, arguments).await? {
                 return Ok(value);
             }
         }
         Ok(match (function, arguments) {
-            ("now", []) => self.use_time(self.with(|it| it.began)),
+            ("now", []) => self.use_time(self.with(|transaction| transaction.began)),
             ("statement_timestamp", []) => self.use_time(self.arrived.get()),
             ("clock_timestamp", []) => self.use_time(Reading::take(&self.node)),
             ("coalesce", values) => {
@@ -158,7 +163,7 @@ impl Backend {
             ("nextval", [_]) if self.database.is_standby.get() => return Err(READ_ONLY),
             ("nextval", [Value::Text(sequence)]) => {
                 let (next, is_logged) = self.database.next_value(sequence).ok_or(UNDEFINED)?;
-                self.with(|it| it.has_logged |= is_logged);
+                self.with(|transaction| transaction.has_logged |= is_logged);
                 Value::Int(next)
             }
             ("pg_sleep", [Value::Int(seconds)]) => {
@@ -236,7 +241,7 @@ impl Backend {
 fn column_of(table: Option<&str>, column: &str, row: &[Bound<'_>]) -> Result<Value, SqlError> {
     let mut tables = row.iter().filter(|bound| table.is_none_or(|table| bound.table == table));
     let value = tables.find_map(|bound| {
-        let index = bound.columns.iter().position(|it| &**it == column)?;
+        let index = bound.columns.iter().position(|name| &**name == column)?;
         Some(bound.row[index].clone())
     });
     value.ok_or(UNDEFINED)

@@ -57,12 +57,12 @@ impl Backend {
     /// Executes a query in the open transaction, or else in autocommit mode.
     pub(super) async fn run_query(&self, query: &Query, parameters: &[Value]) -> Result<Rows, SqlError> {
         self.begin(None, false);
-        if self.with(|it| it.has_failed) {
+        if self.with(|transaction| transaction.has_failed) {
             return Err(FAILED_TRANSACTION);
         }
         let is_own = !self.is_in_block();
         // A level of its own lets the statement be undone alone.
-        self.with(|it| it.level += u32::from(self.database.dialect.undoes_only_statement));
+        self.with(|transaction| transaction.level += u32::from(self.database.dialect.undoes_only_statement));
         let outcome = self.query(query, parameters).await;
         match &outcome {
             Ok(_) if is_own => {
@@ -106,12 +106,13 @@ impl Backend {
             }
             Body::Update { table, set, from, filter, returning } => {
                 let table = self.database.table(table).ok_or(UNDEFINED)?;
-                let change = Change { table, set: Some(set), from: from.as_ref(), filter: filter.as_ref() };
+                let change =
+                    UpdateOrDelete { table, set: Some(set), from: from.as_ref(), filter: filter.as_ref() };
                 self.change(&context, &change, returning).await?
             }
             Body::Delete { table, filter, returning } => {
                 let table = self.database.table(table).ok_or(UNDEFINED)?;
-                let change = Change { table, set: None, from: None, filter: filter.as_ref() };
+                let change = UpdateOrDelete { table, set: None, from: None, filter: filter.as_ref() };
                 self.change(&context, &change, returning).await?
             }
         };
@@ -158,7 +159,8 @@ impl Backend {
         from: &Name,
     ) -> Result<(Vec<Name>, Vec<Vec<Value>>), SqlError> {
         let limit = select.limit.unwrap_or(usize::MAX);
-        let with = context.with.borrow().iter().find(|(name, _)| name == from).map(|(_, it)| it.clone());
+        let with =
+            context.with.borrow().iter().find(|(name, _)| name == from).map(|(_, result)| result.clone());
         if let Some(with) = with {
             let mut rows = Vec::new();
             for row in &with.rows {
@@ -218,7 +220,9 @@ impl Backend {
         let is_whole = key.is_none();
         let candidates = self.database.tables.borrow()[table].candidates(key);
         let reads = candidates.iter().map(|row| (table, Some(*row)));
-        self.with(|it| it.rw_set.read.extend(reads.chain(is_whole.then_some((table, None)))));
+        self.with(|transaction| {
+            transaction.rw_set.read.extend(reads.chain(is_whole.then_some((table, None))))
+        });
         let (from_columns, partners) = match from {
             Some(from) => self.partners(context, from)?,
             None => (Vec::new(), vec![Vec::new()]),
@@ -258,7 +262,9 @@ impl Backend {
         Ok(match locking {
             _ if !self.database.dialect.has_current_reads => Some(context.snapshot),
             None => Some(self.snapshot()),
-            Some(_) if self.with(|it| it.isolation) == Isolation::ReadCommitted => Some(self.current()),
+            Some(_) if self.with(|transaction| transaction.isolation) == Isolation::ReadCommitted => {
+                Some(self.current())
+            }
             Some(Locking { strength, wait_policy }) => self
                 .lock(Lockable::Row(at), self.scope(), strength, wait_policy)
                 .await?
@@ -292,10 +298,10 @@ impl Backend {
             return Ok(Locked::Skipped);
         }
         // A row lock is stored in the row, and is logged like any other change to it (`heap_lock_tuple`).
-        self.with(|it| it.has_logged |= self.database.dialect.logs_row_locks);
-        let own = self.with(|it| it.id);
+        self.with(|transaction| transaction.has_logged |= self.database.dialect.logs_row_locks);
+        let own = self.with(|transaction| transaction.id);
         let (newest, row) = self.database.tables.borrow()[found.at.table].newest(found.at.row, own);
-        match self.with(|it| it.isolation) {
+        match self.with(|transaction| transaction.isolation) {
             _ if newest == found.seen => Ok(Locked::AsSeen),
             Isolation::ReadCommitted => Ok(Locked::Changed(row)),
             _ => Err(CONCURRENT_UPDATE),
@@ -308,7 +314,7 @@ impl Backend {
 }
 
 /// An `UPDATE`, or a `DELETE` if `set` is `None`.
-struct Change<'q> {
+struct UpdateOrDelete<'q> {
     table: usize,
     set: Option<&'q Vec<(Name, Expr)>>,
     from: Option<&'q Name>,
@@ -320,7 +326,7 @@ impl Backend {
     async fn change(
         &self,
         context: &QueryContext<'_>,
-        change: &Change<'_>,
+        change: &UpdateOrDelete<'_>,
         returning: &[Item],
     ) -> Result<(Vec<Vec<Value>>, usize), SqlError> {
         let (mut returned, mut count) = (Vec::new(), 0);
@@ -354,7 +360,7 @@ impl Backend {
     async fn new_row(
         &self,
         context: &QueryContext<'_>,
-        change: &Change<'_>,
+        change: &UpdateOrDelete<'_>,
         bound: &[Bound<'_>],
     ) -> Result<Option<Row>, SqlError> {
         match change.set {
@@ -398,7 +404,7 @@ impl Backend {
             let index = names.iter().position(|name| name == column).ok_or(UNDEFINED)?;
             new[index] = self.eval(context, value, &[]).await?;
         }
-        let own = self.with(|it| it.id);
+        let own = self.with(|transaction| transaction.id);
         for index in 0..names.len() {
             if !self.database.tables.borrow()[table].columns[index].is_unique {
                 continue;
@@ -432,13 +438,15 @@ impl Backend {
         (names, new): (&[Name], &[Value]),
         on_conflict: &OnConflict,
     ) -> Result<Option<Row>, SqlError> {
-        let own = self.with(|it| it.id);
+        let own = self.with(|transaction| transaction.id);
         let newest = || self.database.tables.borrow()[at.table].newest(at.row, own);
-        let has_changed = newest().0 > context.snapshot.until && newest().0 != u64::MAX;
+        // The commit number is `u64::MAX` for the transaction's own uncommitted version.
+        let (commit, _) = newest();
+        let has_changed = commit > context.snapshot.until && commit != u64::MAX;
         if has_changed
             && !self.database.dialect.has_current_reads
             && !matches!(on_conflict, OnConflict::Fail)
-            && self.with(|it| it.isolation) != Isolation::ReadCommitted
+            && self.with(|transaction| transaction.isolation) != Isolation::ReadCommitted
         {
             return Err(CONCURRENT_UPDATE);
         }

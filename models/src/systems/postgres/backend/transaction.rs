@@ -90,57 +90,61 @@ impl Backend {
     /// Returns the snapshot for a statement that starts now.
     pub(super) fn snapshot(&self) -> Snapshot {
         let now = self.database.now();
-        self.with(|it| {
-            let until = match it.isolation {
+        self.with(|transaction| {
+            let until = match transaction.isolation {
                 Isolation::ReadCommitted => now,
-                _ => *it.snapshot.get_or_insert_with(|| {
-                    it.ledger_snapshot = self.database.ledger_store.as_ref().map(|ledger| ledger.snapshot());
-                    self.database.register_snapshot(it.id)
+                _ => *transaction.snapshot.get_or_insert_with(|| {
+                    transaction.ledger_snapshot =
+                        self.database.ledger_store.as_ref().map(|ledger| ledger.snapshot());
+                    self.database.register_snapshot(transaction.id)
                 }),
             };
-            Snapshot { until, own: it.id }
+            Snapshot { until, own: transaction.id }
         })
     }
 
     /// Returns a view of the newest committed rows, whatever the isolation level.
     pub(super) fn current(&self) -> Snapshot {
-        Snapshot { until: self.database.now(), own: self.with(|it| it.id) }
+        Snapshot { until: self.database.now(), own: self.with(|transaction| transaction.id) }
     }
 
     /// Returns the lock scope of the current subtransaction.
     pub(super) fn scope(&self) -> Scope {
-        Scope::Transaction { level: self.with(|it| it.level) }
+        Scope::Transaction { level: self.with(|transaction| transaction.level) }
     }
 
     pub(super) fn write(&self, at: RowId, new: Option<Row>) {
-        self.with(|it| {
-            self.database.tables.borrow_mut()[at.table].write(at.row, it.id, it.level, new);
-            it.written.push((at, it.level));
-            it.rw_set.written.insert((at.table, at.row));
+        self.with(|transaction| {
+            self.database.tables.borrow_mut()[at.table].write(at.row, transaction.id, transaction.level, new);
+            transaction.written.push((at, transaction.level));
+            transaction.rw_set.written.insert((at.table, at.row));
         });
     }
 
     /// Commits the transaction. Returns `false` if there is none, or if it had failed and was rolled back.
     pub(super) async fn commit(&self) -> Result<bool, SqlError> {
-        if self.transaction.borrow().as_ref().is_none_or(|it| it.has_failed) {
+        if self.transaction.borrow().as_ref().is_none_or(|transaction| transaction.has_failed) {
             self.roll_back();
             return Ok(false);
         }
-        let since = self.with(|it| it.snapshot.filter(|_| it.isolation == Isolation::Serializable));
+        let since = self.with(|transaction| {
+            transaction.snapshot.filter(|_| transaction.isolation == Isolation::Serializable)
+        });
         if let Some(since) = since
-            && !self.database.is_serializable(&self.with(|it| it.rw_set.clone()), since)
+            && !self.database.is_serializable(&self.with(|transaction| transaction.rw_set.clone()), since)
         {
             self.roll_back();
             return Err(DEPENDENCIES);
         }
         let rows = self.outcome();
         // A server can become read-only while a transaction is open.
-        if self.database.is_standby.get() && (!rows.is_empty() || self.with(|it| it.pending_update.is_some()))
+        if self.database.is_standby.get()
+            && (!rows.is_empty() || self.with(|transaction| transaction.pending_update.is_some()))
         {
             self.roll_back();
             return Err(READ_ONLY);
         }
-        let has_commit_record = !rows.is_empty() || self.with(|it| it.has_logged);
+        let has_commit_record = !rows.is_empty() || self.with(|transaction| transaction.has_logged);
         if has_commit_record {
             let plain = |(table, row, new): &(usize, u64, Option<Row>)| {
                 (*table, *row, new.as_ref().map(|new| new.to_vec()))
@@ -152,7 +156,7 @@ impl Backend {
                 self.database.observer.logged(at, new.as_ref(), self.header.borrow().as_ref());
             }
         }
-        let pending_update = self.with(|it| it.pending_update.take());
+        let pending_update = self.with(|transaction| transaction.pending_update.take());
         if let Some(pending_update) = &pending_update {
             self.exit_on_error(self.database.wal.insert(&Record::Ledger(pending_update.changes.clone())))
                 .await;
@@ -174,7 +178,7 @@ impl Backend {
             ledger_store.commit(pending_update);
         }
         if let Some(since) = since {
-            self.database.remember(self.with(|it| it.rw_set.clone()), since);
+            self.database.remember(self.with(|transaction| transaction.rw_set.clone()), since);
         }
         self.end_transaction();
         if let Some(lsn) = lsn.filter(|_| waits_later) {
@@ -219,7 +223,8 @@ impl Backend {
 
     /// Returns the final value of each changed row.
     pub(in crate::systems::postgres) fn outcome(&self) -> Vec<(usize, u64, Option<Row>)> {
-        let mut rows = self.with(|it| it.written.iter().map(|(at, _)| *at).collect::<Vec<_>>());
+        let mut rows =
+            self.with(|transaction| transaction.written.iter().map(|(at, _)| *at).collect::<Vec<_>>());
         rows.sort_unstable();
         rows.dedup();
         let outcome = |at: RowId| (at.table, at.row, self.database.tables.borrow()[at.table].outcome(at.row));
@@ -227,8 +232,10 @@ impl Backend {
     }
 
     pub(in crate::systems::postgres) fn notify_written(&self, rows: &[(usize, u64, Option<Row>)]) {
-        let (header, read) =
-            (self.header.borrow(), self.transaction.borrow().as_ref().and_then(|it| it.read));
+        let (header, read) = (
+            self.header.borrow(),
+            self.transaction.borrow().as_ref().and_then(|transaction| transaction.read),
+        );
         let commit = Commit { by: header.as_ref(), now: Reading::take(&self.node), read };
         for (table, row, new) in rows {
             self.database.observer.written(RowId { table: *table, row: *row }, new.as_ref(), commit);
@@ -277,9 +284,9 @@ impl Backend {
     /// Marks the transaction as failed. Changes and locks since the last savepoint are undone immediately,
     /// without waiting for `ROLLBACK`.
     fn fail(&self) {
-        let level = self.with(|it| {
-            it.has_failed = true;
-            it.savepoints.last().map_or(0, |(_, level)| *level)
+        let level = self.with(|transaction| {
+            transaction.has_failed = true;
+            transaction.savepoints.last().map_or(0, |(_, level)| *level)
         });
         self.undo(level, EndCause::Released);
     }
@@ -289,7 +296,7 @@ impl Backend {
         match self.database.dialect.undoes_only_statement {
             false => self.fail(),
             true if error == DEADLOCK => self.roll_back(),
-            true => self.undo_changes(self.with(|it| it.level)),
+            true => self.undo_changes(self.with(|transaction| transaction.level)),
         }
     }
 
@@ -300,10 +307,11 @@ impl Backend {
     }
 
     fn undo_changes(&self, since: u32) {
-        let undone = self.with(|it| {
-            let (kept, undone) = it.written.drain(..).partition(|(_, level)| *level < since);
-            it.written = kept;
-            it.pending_update = it.pending_update.take().and_then(|update| update.below(since));
+        let undone = self.with(|transaction| {
+            let (kept, undone) = transaction.written.drain(..).partition(|(_, level)| *level < since);
+            transaction.written = kept;
+            transaction.pending_update =
+                transaction.pending_update.take().and_then(|update| update.below(since));
             undone
         });
         for (at, _) in undone {
@@ -313,19 +321,20 @@ impl Backend {
 
     pub(super) fn set_savepoint(&self, name: &Name) {
         if self.transaction.borrow().is_some() {
-            self.with(|it| {
-                it.level += 1;
-                it.savepoints.push((name.clone(), it.level));
+            self.with(|transaction| {
+                transaction.level += 1;
+                transaction.savepoints.push((name.clone(), transaction.level));
             });
         }
     }
 
     pub(super) fn roll_back_to(&self, name: &Name) -> Result<(), SqlError> {
         let index = self.savepoint(name)?;
-        let level = self.with(|it| {
-            it.savepoints.truncate(index + 1);
-            it.has_failed = false;
-            it.savepoints[index].1
+        let level = self.with(|transaction| {
+            transaction.savepoints.truncate(index + 1);
+            transaction.has_failed = false;
+            let (_, level) = transaction.savepoints[index];
+            level
         });
         self.undo(level, EndCause::Released);
         Ok(())
@@ -333,18 +342,18 @@ impl Backend {
 
     pub(super) fn release_savepoint(&self, name: &Name) -> Result<(), SqlError> {
         let index = self.savepoint(name)?;
-        self.with(|it| it.savepoints.truncate(index));
+        self.with(|transaction| transaction.savepoints.truncate(index));
         Ok(())
     }
 
     fn savepoint(&self, name: &Name) -> Result<usize, SqlError> {
         let transaction = self.transaction.borrow();
-        let savepoints = transaction.iter().flat_map(|it| &it.savepoints);
-        savepoints.map(|(it, _)| it).collect::<Vec<_>>().iter().rposition(|it| **it == *name).ok_or(UNDEFINED)
+        let savepoints = &transaction.as_ref().ok_or(UNDEFINED)?.savepoints;
+        savepoints.iter().rposition(|(other, _)| other == name).ok_or(UNDEFINED)
     }
 
     /// Returns whether an explicit transaction block is open.
     pub(in crate::systems::postgres) fn is_in_block(&self) -> bool {
-        self.transaction.borrow().as_ref().is_some_and(|it| it.is_block)
+        self.transaction.borrow().as_ref().is_some_and(|transaction| transaction.is_block)
     }
 }

@@ -117,7 +117,7 @@ impl Parser {
             Statement::Discard
         } else if self.accepts("create table") {
             let name = self.name()?;
-            Statement::CreateTable { name, columns: self.in_parentheses(|it| it.list(Self::column))? }
+            Statement::CreateTable { name, columns: self.in_parentheses(|parser| parser.list(Self::column))? }
         } else if self.accepts("create sequence") {
             Statement::CreateSequence(self.name()?)
         } else {
@@ -177,9 +177,9 @@ impl Parser {
 
     fn insert(&mut self) -> Option<Body> {
         let table = self.name()?;
-        let columns = self.in_parentheses(|it| it.list(Self::name))?;
+        let columns = self.in_parentheses(|parser| parser.list(Self::name))?;
         self.expect("values")?;
-        let rows = self.list(|it| it.in_parentheses(|it| it.list(Self::expr)))?;
+        let rows = self.list(|parser| parser.in_parentheses(|parser| parser.list(Self::expr)))?;
         let on_conflict = if self.accepts("on conflict") {
             if self.accepts_sign("(") {
                 self.list(Self::name)?;
@@ -270,11 +270,11 @@ impl Parser {
 /// Expressions, from lowest to highest precedence.
 impl Parser {
     fn expr(&mut self) -> Option<Expr> {
-        self.left_to_right(Self::conjunction, |it| it.accepts("or").then_some(Operator::Or))
+        self.left_to_right(Self::conjunction, |parser| parser.accepts("or").then_some(Operator::Or))
     }
 
     fn conjunction(&mut self) -> Option<Expr> {
-        self.left_to_right(Self::negation, |it| it.accepts("and").then_some(Operator::And))
+        self.left_to_right(Self::negation, |parser| parser.accepts("and").then_some(Operator::And))
     }
 
     fn negation(&mut self) -> Option<Expr> {
@@ -308,15 +308,15 @@ impl Parser {
     }
 
     fn sum(&mut self) -> Option<Expr> {
-        let operator = |it: &mut Self| {
-            let plus = it.accepts_sign("+").then_some(Operator::Plus);
-            plus.or_else(|| it.accepts_sign("-").then_some(Operator::Minus))
+        let operator = |parser: &mut Self| {
+            let plus = parser.accepts_sign("+").then_some(Operator::Plus);
+            plus.or_else(|| parser.accepts_sign("-").then_some(Operator::Minus))
         };
         self.left_to_right(Self::product, operator)
     }
 
     fn product(&mut self) -> Option<Expr> {
-        self.left_to_right(Self::atom, |it| it.accepts_sign("*").then_some(Operator::Times))
+        self.left_to_right(Self::atom, |parser| parser.accepts_sign("*").then_some(Operator::Times))
     }
 
     fn left_to_right(
@@ -382,7 +382,7 @@ impl Parser {
 
 /// Parses an interval such as `'2 s'` into nanoseconds.
 fn interval(text: &str) -> Option<i64> {
-    let unit_at = text.find(|it: char| !it.is_ascii_digit())?;
+    let unit_at = text.find(|character: char| !character.is_ascii_digit())?;
     let (number, unit) = text.split_at(unit_at);
     let unit_ns = match unit.trim() {
         "ms" => 1_000_000,

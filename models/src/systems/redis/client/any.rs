@@ -66,11 +66,11 @@ impl Lock for AnyRedisLock {
 
     fn for_lock(&self, lock: LockId) -> Self {
         match self {
-            AnyRedisLock::Documented(it) => AnyRedisLock::Documented(it.for_lock(lock)),
-            AnyRedisLock::Departing(it) => AnyRedisLock::Departing(it.for_lock(lock)),
-            AnyRedisLock::Setnx(it) => AnyRedisLock::Setnx(it.for_lock(lock)),
-            AnyRedisLock::Getset(it) => AnyRedisLock::Getset(it.for_lock(lock)),
-            AnyRedisLock::Reentrant(it) => AnyRedisLock::Reentrant(it.for_lock(lock)),
+            AnyRedisLock::Documented(client) => AnyRedisLock::Documented(client.for_lock(lock)),
+            AnyRedisLock::Departing(client) => AnyRedisLock::Departing(client.for_lock(lock)),
+            AnyRedisLock::Setnx(client) => AnyRedisLock::Setnx(client.for_lock(lock)),
+            AnyRedisLock::Getset(client) => AnyRedisLock::Getset(client.for_lock(lock)),
+            AnyRedisLock::Reentrant(client) => AnyRedisLock::Reentrant(client.for_lock(lock)),
         }
     }
 

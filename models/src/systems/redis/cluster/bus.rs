@@ -100,7 +100,7 @@ impl Peer {
 
 impl Process {
     fn packet(&self, state: &State, kind: Kind) -> Packet {
-        let gossip = |it: &Peer| Gossip { is_failing: it.health != Health::Up, pong_ms: it.pong_ms };
+        let gossip = |peer: &Peer| Gossip { is_failing: peer.health != Health::Up, pong_ms: peer.pong_ms };
         let has_gossip = matches!(kind, Kind::Ping | Kind::Pong);
         Packet {
             kind,
@@ -133,8 +133,8 @@ impl Process {
         let half_ms = self.config.node_timeout_ms / 2;
         for other in self.others() {
             let peer = &mut state.peers[other];
-            let age_ms = peer.opened_ms.map_or(i64::MAX, |it| (now_ms - it).abs());
-            let is_silent = peer.ping_ms.is_some_and(|it| now_ms - it.max(peer.data_ms) > half_ms);
+            let age_ms = peer.opened_ms.map_or(i64::MAX, |opened_ms| (now_ms - opened_ms).abs());
+            let is_silent = peer.ping_ms.is_some_and(|ping_ms| now_ms - ping_ms.max(peer.data_ms) > half_ms);
             if peer.link.is_none() && age_ms >= RECONNECT_MS || is_silent && age_ms > 2 * half_ms {
                 peer.link.take().into_iter().for_each(Task::abort);
                 peer.link = Some(self.node.spawn(self.clone().link(other, peer.id)));
@@ -149,8 +149,8 @@ impl Process {
     /// Pings the node with the oldest pong among five random ones, as happens once a second.
     pub(super) fn ping_random(&self, state: &mut State) {
         let sample = (0..5).map(|_| self.node.draw(0..=state.peers.len() as u64 - 1) as usize);
-        let idle = sample.filter(|it| *it != self.me && state.peers[*it].ping_ms.is_none());
-        if let Some(oldest) = idle.min_by_key(|it| state.peers[*it].pong_ms) {
+        let idle = sample.filter(|other| *other != self.me && state.peers[*other].ping_ms.is_none());
+        if let Some(oldest) = idle.min_by_key(|other| state.peers[*other].pong_ms) {
             self.ping(state, oldest);
         }
     }

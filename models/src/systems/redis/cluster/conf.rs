@@ -59,7 +59,9 @@ impl Conf {
     /// Reads the file. A node that has never saved one, or whose disk has lost it, has the initial configuration.
     pub(super) fn load(node: &Node, layout: &Layout) -> Conf {
         serde_json::from_slice(&node.disk().read(FILE)).unwrap_or_else(|_| {
-            let first = |shard| layout.iter().position(|(_, it)| *it == shard).expect("a shard has a node");
+            let first = |shard| {
+                layout.iter().position(|(_, own_shard)| *own_shard == shard).expect("a shard has a node")
+            };
             let claims = std::array::from_fn(|shard| Claim { epoch: 0, primary: first(shard) });
             let map = SlotMap { claims, lock_shard: 0 };
             Conf { current_epoch: 0, last_vote_epoch: 0, map, slot: SlotState::Stable }

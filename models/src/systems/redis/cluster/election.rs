@@ -33,9 +33,14 @@ impl Process {
         }
         let timeout_ms = (2 * self.config.node_timeout_ms).max(2_000);
         let offset = self.member.info().offset;
-        let is_ahead = |it: &usize| self.layout[*it].1 == self.shard() && state.peers[*it].offset > offset;
-        let rank = self.others().filter(|it| *it != primary).filter(is_ahead).count() as i64;
-        let Some(mut election) = state.election.filter(|it| now_ms - it.start_ms <= 2 * timeout_ms) else {
+        let is_ahead = |&other: &usize| {
+            let (_, shard) = self.layout[other];
+            shard == self.shard() && state.peers[other].offset > offset
+        };
+        let rank = self.others().filter(|other| *other != primary).filter(is_ahead).count() as i64;
+        let Some(mut election) =
+            state.election.filter(|election| now_ms - election.start_ms <= 2 * timeout_ms)
+        else {
             let start_ms = now_ms + 500 + self.node.draw(0..=499) as i64 + rank * RANK_MS;
             state.election = Some(Election { start_ms, rank, epoch: None, votes: 0 });
             // The siblings need this offset for their own ranks.
@@ -80,7 +85,7 @@ impl Process {
             && request.current_epoch == conf.current_epoch
             && conf.last_vote_epoch < conf.current_epoch
             && failed.health.has_failed()
-            && failed.voted_ms.is_none_or(|it| now_ms - it >= 2 * self.config.node_timeout_ms)
+            && failed.voted_ms.is_none_or(|voted_ms| now_ms - voted_ms >= 2 * self.config.node_timeout_ms)
             && request.map.claims[shard] >= claim
         {
             (conf.last_vote_epoch, failed.voted_ms) = (conf.current_epoch, Some(now_ms));
@@ -89,7 +94,8 @@ impl Process {
     }
 
     pub(super) fn on_vote(&self, state: &mut State, vote: &Packet, now_ms: i64) {
-        let is_current = |it: &&mut Election| it.epoch.is_some_and(|epoch| vote.current_epoch >= epoch);
+        let is_current =
+            |election: &&mut Election| election.epoch.is_some_and(|epoch| vote.current_epoch >= epoch);
         if let Some(election) = state.election.as_mut().filter(is_current) {
             election.votes += usize::from(state.conf.map.is_primary(vote.sender));
             self.stand_for_election(state, now_ms);

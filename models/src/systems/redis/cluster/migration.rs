@@ -143,7 +143,7 @@ impl Process {
             Request::MoveKey if conf.map.lock_shard == TARGET_SHARD => return Response::NoKey,
             Request::MoveKey if conf.slot == SlotState::Migrating => return self.move_key().await,
             Request::Restore(key, value, ttl_ms) if conf.slot == SlotState::Importing => {
-                let deadline_ms = ttl_ms.map(|it| self.node.wall_ms() + it);
+                let deadline_ms = ttl_ms.map(|ttl_ms| self.node.wall_ms() + ttl_ms);
                 self.member.server.transfer(Change::Stored { key, value, deadline_ms });
                 self.start_importing();
             }
@@ -176,8 +176,11 @@ impl Process {
             state.is_moving_key = true;
             state.peers[state.conf.map.claims[TARGET_SHARD].primary].id
         });
-        let restore =
-            Request::Restore(key.clone(), value.clone(), deadline_ms.map(|it| (it - now_ms).max(1)));
+        let restore = Request::Restore(
+            key.clone(),
+            value.clone(),
+            deadline_ms.map(|deadline_ms| (deadline_ms - now_ms).max(1)),
+        );
         let response = call(&self.node, target, restore, TIMEOUT).await;
         self.state.borrow_mut().is_moving_key = false;
         if response == Response::Done && !server.is_read_only.get() {
@@ -244,8 +247,14 @@ pub(super) fn add_operator(world: &mut World, layout: &Layout, nodes: &[NodeId],
         system_fault::handle(world, fault.kind, move |_, firing| orders.place(ending, firing));
     }
 
-    let of_shard =
-        |shard| layout.iter().zip(nodes).filter(|((_, it), _)| *it == shard).map(|(_, id)| *id).collect();
+    let of_shard = |shard| {
+        layout
+            .iter()
+            .zip(nodes)
+            .filter(|((_, own_shard), _)| *own_shard == shard)
+            .map(|(_, id)| *id)
+            .collect()
+    };
     let operator =
         Operator { shards: [0, TARGET_SHARD].map(of_shard), pause: settings.durations(&MIGRATION_PAUSE) };
     let start = settings.duration(&MIGRATION_AT);
@@ -274,7 +283,7 @@ impl Operator {
     /// Returns `None` after an error.
     async fn reshard(&self, node: &Node, ending: Ending, firing: &Firing) -> Option<()> {
         let send = async |to, request| {
-            Some(call(node, to, request, 3 * TIMEOUT).await).filter(|it| *it != Response::Error)
+            Some(call(node, to, request, 3 * TIMEOUT).await).filter(|response| *response != Response::Error)
         };
         // Only a primary accepts the command.
         let open = async |shard: &[NodeId], slot| {

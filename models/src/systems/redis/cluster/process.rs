@@ -74,7 +74,8 @@ impl Process {
     ) {
         let (node, in_shard) = (server.node.clone(), Rc::new(Cell::new(Standing::Replica)));
         let (now_ms, observed) = (server.records.lull().wall_ms(&node), in_shard.clone());
-        let member = Member::start(&server, move |it| observed.set(it), config.replication, is_first);
+        let member =
+            Member::start(&server, move |standing| observed.set(standing), config.replication, is_first);
         let state = RefCell::new(State {
             conf: Conf::load(&node, &layout),
             peers: layout
@@ -117,7 +118,7 @@ impl Process {
 
     pub(super) fn others(&self) -> impl Iterator<Item = usize> + use<> {
         let me = self.me;
-        (0..self.layout.len()).filter(move |it| *it != me)
+        (0..self.layout.len()).filter(move |other| *other != me)
     }
 
     async fn cron(self: Rc<Self>) {
@@ -188,18 +189,18 @@ impl Process {
         let (id, before) =
             (self.node.id(), self.recorded.replace(Some(Recorded { standing, owns_slot, serves_slot })));
         self.authority.set_importing(id, serves_slot && !owns_slot);
-        let moved_from = before.filter(|it| !has_new_role && it.serves_slot != serves_slot);
+        let moved_from = before.filter(|before| !has_new_role && before.serves_slot != serves_slot);
         if let Some(before) = moved_from {
             let is_abandoned = !serves_slot && !before.owns_slot;
             self.authority.note(id, if is_abandoned { Note::AbandonedSlotMove } else { Note::SlotMove });
         }
         match standing {
-            _ if before.is_some_and(|it| it.standing == standing) => {}
+            _ if before.is_some_and(|before| before.standing == standing) => {}
             // It has been the primary of its own shard all along.
             Standing::Primary if moved_from.is_some() => self.authority.begins(id),
             _ => standing.record(&self.authority, id),
         }
-        if has_new_role || before.map(|it| it.owns_slot) != Some(owns_slot) {
+        if has_new_role || before.map(|before| before.owns_slot) != Some(owns_slot) {
             let leads = state.conf.map.is_primary(self.me);
             let roles = [
                 (SERVERS, owns_slot),

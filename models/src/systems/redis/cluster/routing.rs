@@ -47,8 +47,8 @@ impl Rejection {
     pub(in crate::systems::redis) fn of(reply: &Reply) -> Option<Rejection> {
         let Reply::Bulk(line) = reply else { return None };
         match line.split_once(' ').unwrap_or((line, "")) {
-            ("-MOVED", node) => node.parse().ok().map(|it| Rejection::Moved(NodeId(it))),
-            ("-ASK", node) => node.parse().ok().map(|it| Rejection::Ask(NodeId(it))),
+            ("-MOVED", node) => node.parse().ok().map(|id| Rejection::Moved(NodeId(id))),
+            ("-ASK", node) => node.parse().ok().map(|id| Rejection::Ask(NodeId(id))),
             ("-TRYAGAIN", _) => Some(Rejection::TryAgain),
             ("-CLUSTERDOWN", _) => Some(Rejection::Down),
             _ => None,

@@ -48,7 +48,7 @@ const REBOOT_MAX: Duration = Duration::from_secs(120);
 
 pub(super) fn add(world: &mut World, platform: &Rc<Platform>, servers: Vec<NodeId>, settings: &Settings) {
     let (platform, timers) =
-        (platform.clone(), [DETECTION, PROMOTION, DNS_DELAY].map(|it| settings.duration(&it)));
+        (platform.clone(), [DETECTION, PROMOTION, DNS_DELAY].map(|setting| settings.duration(&setting)));
     Lull::of_world(&world.probe()).stop_heartbeats_after(timers.iter().sum::<Duration>() + 15 * CHECK);
     world.add_node("controller", move |node| supervise(node, platform.clone(), servers.clone(), timers));
 }
@@ -64,15 +64,18 @@ async fn supervise(
         state.role =
             Some(if platform.dns.get() == platform.primary.get() { "monitoring" } else { "failing over" });
     });
-    let links =
-        Vec::from_iter(servers.iter().map(|it| (*it, Rpc::new(&node, *it, ADMINISTRATION, CHECK).idly())));
+    let links = Vec::from_iter(
+        servers.iter().map(|server| (*server, Rpc::new(&node, *server, ADMINISTRATION, CHECK).idly())),
+    );
     let lull = Lull::of(&node);
     let (mut seen_ns, mut published) = (lull.monotonic_ns(&node), platform.dns.get());
     let mut responded_ns = node.monotonic_ns();
     loop {
         let primary = platform.primary.get();
-        let infos =
-            join_all(links.iter().map(|(id, link)| check(link, Some(primary).filter(|it| it != id)))).await;
+        let infos = join_all(
+            links.iter().map(|(id, link)| check(link, Some(primary).filter(|primary| primary != id))),
+        )
+        .await;
         let responses = || servers.iter().zip(&infos).filter_map(|(id, info)| Some((*id, (*info)?)));
         let is_up = responses().any(|(id, _)| id == primary);
         if is_up {
@@ -106,7 +109,7 @@ async fn supervise(
 /// Returns a node's status, and corrects its role if it does not follow `primary`. `None` stands for being the primary.
 async fn check(link: &Rpc<Request, Response>, primary: Option<NodeId>) -> Option<Info> {
     let Ok(Replied { reply: Response::Info(info), .. }) = link.call(Request::Info).await else { return None };
-    if info.follows.map(|it| it.primary) != primary {
+    if info.follows.map(|link| link.primary) != primary {
         // The next check repeats this if it fails.
         let _ = link.call(Request::ReplicaOf(primary)).await;
     }

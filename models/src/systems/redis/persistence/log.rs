@@ -54,7 +54,7 @@ impl Log {
     }
 
     pub(in crate::systems::redis) fn revoke(&self, node: NodeId) {
-        self.primary.set(self.primary.get().filter(|it| *it != node));
+        self.primary.set(self.primary.get().filter(|primary| *primary != node));
     }
 }
 

@@ -69,7 +69,7 @@ impl Member {
     /// remain.
     async fn on_disconnect(self: Rc<Self>, connection: u32) {
         self.node.idle(NOTICE).await;
-        self.followers.all.borrow_mut().retain(|it| it.peer.connection() != connection);
+        self.followers.all.borrow_mut().retain(|follower| follower.peer.connection() != connection);
         self.count_good_replicas();
     }
 
@@ -103,7 +103,8 @@ impl Member {
             self.next_cron().await;
         }
         let (id, offset) = self.position();
-        let is_there = self.followers.change(&peer, |it| it.stage = Stage::Copied(offset)).is_some();
+        let is_there =
+            self.followers.change(&peer, |follower| follower.stage = Stage::Copied(offset)).is_some();
         if is_there {
             peer.send(ToReplica::Copy { id, offset, keys: self.server.keys.borrow().clone() });
         }
@@ -111,14 +112,14 @@ impl Member {
 
     fn on_ack(self: &Rc<Self>, peer: &Peer<ToReplica>, offset: u64, synced: u64) {
         let last_ack_s = self.wall_s();
-        let stage = self.followers.change(peer, |it| {
-            (it.acknowledged, it.synced, it.last_ack_s) = (offset, synced, last_ack_s);
-            it.stage
+        let stage = self.followers.change(peer, |follower| {
+            (follower.acknowledged, follower.synced, follower.last_ack_s) = (offset, synced, last_ack_s);
+            follower.stage
         });
         if let Some(Stage::Copied(copied)) = stage {
             let rest = self.lineage.borrow().after(copied);
             let next = if rest.is_some() { Stage::Online } else { Stage::Waits };
-            self.followers.change(peer, |it| it.stage = next);
+            self.followers.change(peer, |follower| follower.stage = next);
             match rest {
                 Some(rest) => peer.send(ToReplica::Changes(rest)),
                 None => drop(self.node.spawn(self.clone().full_resync(peer.clone()))),
@@ -146,8 +147,8 @@ impl Member {
     /// a second and when a replica disconnects.
     fn count_good_replicas(&self) {
         let now_s = self.wall_s();
-        let is_good = |it: &&Follower| {
-            it.stage == Stage::Online && now_s - it.last_ack_s <= self.config.replica_lag_max_s
+        let is_good = |follower: &&Follower| {
+            follower.stage == Stage::Online && now_s - follower.last_ack_s <= self.config.replica_lag_max_s
         };
         let good = self.followers.all.borrow().iter().filter(is_good).count() as u64;
         self.refuse_writes(good < self.config.min_replicas);
@@ -157,7 +158,8 @@ impl Member {
 impl Replication for Member {
     fn feed(&self, changes: &[Change]) {
         self.lineage.borrow_mut().append(changes);
-        for follower in self.followers.all.borrow().iter().filter(|it| it.stage == Stage::Online) {
+        for follower in self.followers.all.borrow().iter().filter(|follower| follower.stage == Stage::Online)
+        {
             follower.peer.send(ToReplica::Changes(changes.to_vec()));
         }
     }
@@ -169,26 +171,26 @@ impl Replication for Member {
     /// Redis disconnects a replica that is silent for `repl-timeout`. The model only stops counting it.
     fn connected(&self) -> u32 {
         let oldest_s = self.wall_s() - TIMEOUT.as_secs() as i64;
-        self.followers.all.borrow().iter().filter(|it| it.last_ack_s >= oldest_s).count() as u32
+        self.followers.all.borrow().iter().filter(|follower| follower.last_ack_s >= oldest_s).count() as u32
     }
 
     fn request_acks(&self) {
-        self.followers.all.borrow().iter().for_each(|it| it.peer.send(ToReplica::GetAck));
+        self.followers.all.borrow().iter().for_each(|follower| follower.peer.send(ToReplica::GetAck));
     }
 
     fn copies(&self, offset: u64, on_disk: bool) -> u32 {
-        let has_it = |it: &&Follower| {
-            let has = if on_disk { it.synced } else { it.acknowledged };
-            it.stage == Stage::Online && has >= offset
+        let has_offset = |follower: &&Follower| {
+            let has = if on_disk { follower.synced } else { follower.acknowledged };
+            follower.stage == Stage::Online && has >= offset
         };
-        self.followers.all.borrow().iter().filter(has_it).count() as u32
+        self.followers.all.borrow().iter().filter(has_offset).count() as u32
     }
 }
 
 impl Followers {
     fn change<R>(&self, peer: &Peer<ToReplica>, change: impl FnOnce(&mut Follower) -> R) -> Option<R> {
         let mut all = self.all.borrow_mut();
-        all.iter_mut().find(|it| it.peer.connection() == peer.connection()).map(change)
+        all.iter_mut().find(|follower| follower.peer.connection() == peer.connection()).map(change)
     }
 
     /// Drops all replicas when the server is demoted.

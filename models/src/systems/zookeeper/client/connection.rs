@@ -247,7 +247,7 @@ impl ClientCnxn {
                 // This stands for a server that closes the connection.
                 Response::ConnectionLoss => break,
                 Response::Expired => self.set_state(State::Expired),
-                response => _ = self.pending.borrow_mut().remove(&xid).map(|it| it.send(response)),
+                response => _ = self.pending.borrow_mut().remove(&xid).map(|caller| caller.send(response)),
             }
         }
         self.socket.take();

@@ -1,4 +1,7 @@
-//! Terminal output, wrapped to the terminal width and optionally coloured.
+//! The terminal output of each command, wrapped to the terminal's width and optionally coloured.
+//!
+//! A module here chooses and orders the blocks of its command's document, and `render::terminal` lays them out. Wording
+//! that other formats share is in the modules beside this one, such as `conclusion`, `review` and `hunt`.
 
 pub mod audit;
 pub mod hunt;

@@ -1,4 +1,4 @@
-//! The report card of an audit.
+//! The terminal output of `fencepost audit` for a lock library. The content of its report card is in `audit`.
 
 use fencepost_scenarios::audit::Audit;
 use fencepost_scenarios::internal::shorten;
@@ -7,6 +7,7 @@ use crate::audit::{Card, Cautions, ERRORS_TITLE};
 use crate::document::Block;
 use crate::render::terminal::render;
 
+/// The number of adapter errors that are listed without `--verbose`.
 const ERRORS_SHOWN: usize = 3;
 
 /// Renders the conclusion, one line per check, and the evidence for each defect.
@@ -18,8 +19,8 @@ pub fn text(audit: &Audit, width: usize, colour: bool) -> String {
     // An error can be a whole stack trace, so each gets one line.
     let errors = card.errors(ERRORS_SHOWN);
     blocks.extend((!errors.is_empty()).then(|| Block::text(format!("{ERRORS_TITLE}:"))));
-    blocks.extend(errors.iter().map(|it| Block::code("text", shorten(&format!("  {it}"), width))));
-    blocks.push(Block::bullets(card.notes.iter().map(|it| format!("Note: {it}"))));
+    blocks.extend(errors.iter().map(|error| Block::code("text", shorten(&format!("  {error}"), width))));
+    blocks.push(Block::bullets(card.notes.iter().map(|note| format!("Note: {note}"))));
     render(&blocks, width, colour)
 }
 

@@ -27,16 +27,20 @@ pub fn text(
     for (finding, number) in report.findings.iter().zip(1..) {
         let replay = saved_in
             .map(|_| finding.counterexample.replay(program, &path(saved_in, &report.file_name(finding))));
-        blocks.push(Block::Section(section(finding, number, replay.map(|it| Block::code("sh", it)))));
+        blocks.push(Block::Section(section(
+            finding,
+            number,
+            replay.map(|command| Block::code("sh", command)),
+        )));
     }
     if report.findings.is_empty() {
         blocks.extend([Block::Gap, coverage_terms(report)]);
     } else {
         let hint = "Add --save DIR to keep each one as a scenario file for `replay` and `suite`.";
         let hint = saved_in.is_none().then(|| Block::Note(hint.to_owned()));
-        blocks.extend(
-            hint.into_iter().chain(other_models(report).map(Block::text)).flat_map(|it| [Block::Gap, it]),
-        );
+        for remark in hint.into_iter().chain(other_models(report).map(Block::text)) {
+            blocks.extend([Block::Gap, remark]);
+        }
     }
     render(&blocks, width, colour)
 }

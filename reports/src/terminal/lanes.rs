@@ -1,4 +1,8 @@
-//! A text timeline with two bars per client: belief and ownership.
+//! Draws a run as a text timeline.
+//!
+//! Each client has one bar for the time in which it believes that it holds the lock, and one for the time in which the
+//! service counts it as the owner. Beneath them are the overlaps of two holders, and the writes that reached the
+//! storage.
 
 use textwrap::core::display_width;
 
@@ -6,6 +10,7 @@ use super::paint::Paint;
 use crate::scene::{Impairment, Kind, Lane, Scene, Span, Write};
 use crate::story::wording::instant;
 
+/// The meaning of the timeline's symbols.
 pub(super) const LEGEND: [&str; 2] = [
     "█ believes it holds / actually owns the lock   ░ paused   ━ double holder",
     "ledger: + write accepted   x rejected   ! write overwrites other debits",
@@ -13,21 +18,24 @@ pub(super) const LEGEND: [&str; 2] = [
 
 /// The number of spaces between columns.
 const GAP: usize = 2;
+/// The least width of a bar, in columns, however narrow the terminal is.
+const CELLS_MIN: usize = 20;
 const BELIEVES: &str = "believes";
 const OWNS: &str = "owns";
 
 /// Renders the timeline, `width` columns wide.
 pub(super) fn picture(scene: &Scene, width: usize, paint: Paint) -> String {
     let clients = || scene.lanes.iter().filter(|lane| lane.kind == Kind::Client);
-    let name = scene.lanes.iter().map(|lane| display_width(&lane.name)).max().unwrap_or_default();
-    let label = name + GAP + BELIEVES.len() + GAP;
-    let ruler = Ruler { scene, cells: width.saturating_sub(label).max(20) };
+    let name_width = scene.lanes.iter().map(|lane| display_width(&lane.name)).max().unwrap_or_default();
+    let margin = name_width + GAP + BELIEVES.len() + GAP;
+    let ruler = Ruler { scene, cells: width.saturating_sub(margin).max(CELLS_MIN) };
+    // The first line has the start and the end time, above the two ends of the bars.
     let (from, to) = (instant(scene.from_ns), instant(scene.to_ns));
     let between = ruler.cells.saturating_sub(display_width(&from) + display_width(&to));
     let mut text =
-        format!("{}{}\n", " ".repeat(label), paint.faint(&format!("{from}{}{to}", " ".repeat(between))));
+        format!("{}{}\n", " ".repeat(margin), paint.faint(&format!("{from}{}{to}", " ".repeat(between))));
     let mut row = |lane: &str, what: &str, bar: String| {
-        text += &format!("{lane:name$}  {what:<8}  {bar}\n");
+        text += &format!("{lane:name_width$}  {what:<8}  {bar}\n");
     };
     for lane in clients() {
         row(&lane.name, BELIEVES, ruler.belief(lane));
@@ -51,6 +59,7 @@ struct Ruler<'a> {
 }
 
 impl Ruler<'_> {
+    /// Returns the column of a time. A time outside the scene gets the nearest one.
     fn cell(&self, time_ns: u64) -> usize {
         let Scene { from_ns, to_ns, .. } = *self.scene;
         let past = u128::from(time_ns.saturating_sub(from_ns));
@@ -72,6 +81,7 @@ impl Ruler<'_> {
         }
     }
 
+    /// Draws the time in which a client believes that it holds the lock, shaded where it is paused.
     fn belief(&self, lane: &Lane) -> String {
         let mut bar = vec!['·'; self.cells];
         self.fill(&mut bar, lane.believed.iter().copied(), '█');
@@ -88,6 +98,7 @@ impl Ruler<'_> {
         bar.into_iter().collect()
     }
 
+    /// Draws a symbol for each write. If several share a column, the gravest is shown.
     fn writes(&self, writes: &[Write]) -> String {
         let mut bar = vec!['·'; self.cells];
         let priority = |symbol: char| "·+x!".find(symbol);

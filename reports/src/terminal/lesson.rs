@@ -41,7 +41,9 @@ impl View<'_> {
 pub fn course(view: View<'_>) -> String {
     let about = "Each lesson takes a few minutes. It asks a question, answers it with a run, and repeats the run \
                  with one change:";
-    let row = |(number, it): (usize, &Lesson)| Row::from_iter([&format!("{number:4}"), it.name, it.title]);
+    let row = |(number, lesson): (usize, &Lesson)| {
+        Row::from_iter([&format!("{number:4}"), lesson.name, lesson.title])
+    };
     view.render(&[
         Block::text(about),
         Block::Gap,
@@ -64,6 +66,7 @@ pub fn screens(index: usize, lesson: &Lesson, before: &Take, after: &Take, view:
 
     let choice = format!("{}) {}.", lesson.letter(), lesson.choices[lesson.right]);
     let answer = vec![Block::led(choice, lesson.because), Block::Narrative(before.moments.clone())];
+    // An answer that is too tall is split into its explanation and its steps.
     if view.render(&answer).lines().count() <= SCREEN_LINES {
         screens.push(answer);
     } else {
@@ -113,17 +116,18 @@ pub fn own_numbers(lesson: &Lesson, set: &[String], before: &Take, after: &Take,
     view.render(&blocks)
 }
 
+/// Draws a run of the lesson, with the legend.
 fn timeline(take: &Take, view: View<'_>) -> Vec<Block> {
     let picture = Block::code("text", picture(&take.scene(), view.width(), Paint::new(view.colour)));
     [picture].into_iter().chain(LEGEND.map(|line| Block::Note(line.to_owned()))).collect()
 }
 
-/// Tabulates the results of the runs side by side.
+/// Tabulates the results of the named runs side by side, and marks the lines in which they differ.
 fn outcome(takes: &[(&str, &Take)]) -> Block {
     const LABELS: [&str; 6] = ["lock", "fence", "double holders", "rejected writes", "lost debits", "blame"];
     let results = Vec::from_iter(takes.iter().map(|(_, take)| result_cells(take)));
     let row = |(index, label): (usize, &str)| {
-        let cells = || results.iter().map(|it| it[index].as_str());
+        let cells = || results.iter().map(|column| column[index].as_str());
         let is_marked = cells().any(|cell| cell != results[0][index]);
         Row { is_marked, ..Row::from_iter([label].into_iter().chain(cells())) }
     };
@@ -131,6 +135,7 @@ fn outcome(takes: &[(&str, &Take)]) -> Block {
     Block::table("Results", &header, LABELS.into_iter().enumerate().map(row))
 }
 
+/// Returns a run's column of the [`outcome`] table, in the order of its labels.
 fn result_cells(take: &Take) -> [String; 6] {
     let counts = &take.analysis.counts;
     [

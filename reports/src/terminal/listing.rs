@@ -32,7 +32,7 @@ impl Item {
 impl Listing {
     /// Appends a group.
     pub fn add(&mut self, heading: &str, items: Vec<Item>) {
-        self.groups.push((heading.to_owned(), items.into_iter().map(|it| it.entry).collect()));
+        self.groups.push((heading.to_owned(), items.into_iter().map(|item| item.entry).collect()));
     }
 
     /// Renders the listing for `width` columns.

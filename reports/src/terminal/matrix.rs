@@ -9,7 +9,7 @@ use crate::render::terminal::render;
 use crate::signal::Label;
 
 /// The introduction to the fault table.
-const CELLS: &str = "Each cell shows the weakest check with which the data is proved safe: none (no-loss), a \
+const FAULT_TABLE_INTRO: &str = "Each cell shows the weakest check with which the data is proved safe: none (no-loss), a \
     fencing token, or the record's version. LOST means that no check helped. Most \
     applications have no deadline check, so a lock's second line, if any, applies to them.";
 
@@ -26,14 +26,19 @@ pub struct View<'a> {
     pub program: &'a Program,
 }
 
+/// The positions of the ratings and of the costs in [`fitness::FITNESS`].
+const RATING_COLUMNS: &[usize] = &[1, 2];
+const COST_COLUMNS: &[usize] = &[3, 4, 5, 6];
+
+/// Returns the title, the answer and the fault table, which is all that an interrupted matrix shows.
 fn opening(matrix: &Matrix, answer: &str) -> Vec<Block> {
     vec![
         Block::Title(fitness::about(matrix)),
         Block::text(answer),
         Block::Gap,
-        Block::text(CELLS),
+        Block::text(FAULT_TABLE_INTRO),
         Block::Gap,
-        faults(matrix),
+        fault_table(matrix),
         Block::Note(CELL_LEGEND.to_owned()),
     ]
 }
@@ -41,14 +46,14 @@ fn opening(matrix: &Matrix, answer: &str) -> Vec<Block> {
 /// Renders the matrix.
 pub fn text(matrix: &Matrix, view: View<'_>) -> String {
     let (fits, program) = (matrix.fits(), view.program);
-    let answer = Vec::from_iter(fitness::broken(&fits).into_iter().chain([fitness::answer(matrix).text]));
+    let sentences = Vec::from_iter(fitness::broken(&fits).into_iter().chain([fitness::answer(matrix).text]));
+    let mut blocks = opening(matrix, &sentences.join(" "));
     if matrix.interrupted {
-        return render(&opening(matrix, &answer.join(" ")), view.width, view.colour);
+        return render(&blocks, view.width, view.colour);
     }
     let advice = fitness::advice(matrix, view.duplicates_max).into_iter();
-    let mut blocks = opening(matrix, &answer.join(" "));
     // The ratings and the costs are separate tables, so that their headers fit 80 columns.
-    for (title, columns) in [("Ratings:", &[1, 2][..]), ("Costs:", &[3, 4, 5, 6])] {
+    for (title, columns) in [("Ratings:", RATING_COLUMNS), ("Costs:", COST_COLUMNS)] {
         blocks.extend([Block::Gap, Block::text(title)]);
         blocks.extend(fitness::ratings(matrix, view.duplicates_max, columns));
     }
@@ -71,7 +76,7 @@ pub fn text(matrix: &Matrix, view: View<'_>) -> String {
     render(&blocks, view.width, view.colour)
 }
 
-fn faults(matrix: &Matrix) -> Block {
+fn fault_table(matrix: &Matrix) -> Block {
     let header = Vec::from_iter(["lock"].into_iter().chain(FAMILIES.iter().map(|family| family.name)));
     let row = |(heading, cells): FaultLine<'_>| {
         Row::from_iter([Label::from(heading)].into_iter().chain(cells.into_iter().map(|(label, _)| label)))

@@ -11,26 +11,32 @@ const TRUNCATED: &str = "truncated: at least 10 % of the runs that could show an
 
 /// The footnotes that apply to at least one row.
 #[derive(Clone, Debug)]
-pub(crate) struct Notes(Vec<&'static str>);
+pub(crate) struct Notes {
+    /// The distinct texts, in the order of their numbers.
+    texts: Vec<&'static str>,
+}
 
-fn notes(row: &RowResult, basis: Basis) -> impl Iterator<Item = &'static str> {
-    caveat(basis).into_iter().chain((basis != Basis::Untested && row.is_often_cut_off()).then_some(TRUNCATED))
+/// Returns the footnotes of one row. An untested row is already explained as such, so it gets none on the time limit.
+fn notes_of_row(row: &RowResult, basis: Basis) -> impl Iterator<Item = &'static str> {
+    let is_truncated = basis != Basis::Untested && row.is_often_cut_off();
+    caveat(basis).into_iter().chain(is_truncated.then_some(TRUNCATED))
 }
 
 impl Notes {
     pub(crate) fn of(rows: &[RowResult], verdicts: &Verdicts<'_>) -> Notes {
-        let all = rows.iter().flat_map(|row| notes(row, verdicts.basis(row.row)));
-        Notes(group(all.map(|note| (note, ()))).into_iter().map(|(note, _)| note).collect())
+        let all = rows.iter().flat_map(|row| notes_of_row(row, verdicts.basis(row.row)));
+        Notes { texts: group(all.map(|note| (note, ()))).into_iter().map(|(note, _)| note).collect() }
     }
 
     /// Returns the footnote marks for a row: ` [1]`, ` [1,2]` or an empty string.
     pub(crate) fn marks(&self, row: &RowResult, basis: Basis) -> String {
-        let numbered = (1..).zip(&self.0).filter(|(_, note)| notes(row, basis).any(|it| it == **note));
+        let applies = |note: &str| notes_of_row(row, basis).any(|own| own == note);
+        let numbered = (1..).zip(&self.texts).filter(|(_, note)| applies(note));
         let numbers: Vec<String> = numbered.map(|(number, _)| number.to_string()).collect();
         if numbers.is_empty() { String::new() } else { format!(" [{}]", numbers.join(",")) }
     }
 
     pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
-        (1..).zip(&self.0).map(|(number, note)| format!("[{number}] {note}"))
+        (1..).zip(&self.texts).map(|(number, note)| format!("[{number}] {note}"))
     }
 }

@@ -33,8 +33,11 @@ const HEARTBEAT: Duration = Duration::from_secs(30);
 pub struct Pace {
     work: Work,
     has_bar: bool,
+    /// Whether the estimate has been dealt with, so that it is printed at most once.
     is_estimated: bool,
+    /// Whether the warning that no run has finished has been dealt with.
     is_slow: bool,
+    /// The number of [`HEARTBEAT`] intervals that had passed at the last progress line.
     beats: u64,
 }
 
@@ -85,7 +88,7 @@ fn estimate(work: &Work, done: u64, elapsed: Duration) -> Option<String> {
         speed(done, elapsed),
     );
     if all > LONG.as_secs_f64() {
-        text += &smaller(work);
+        text += &shortening_hint(work);
     }
     Some(text)
 }
@@ -96,11 +99,11 @@ fn no_run_yet(work: &Work, elapsed: Duration) -> String {
         work.name,
         grouped(work.runs),
         roughly(elapsed.as_secs_f64()),
-        smaller(work),
+        shortening_hint(work),
     )
 }
 
-fn smaller(work: &Work) -> String {
+fn shortening_hint(work: &Work) -> String {
     match work.smaller.is_empty() {
         true => String::new(),
         false => format!("\n  to shorten it: {}", work.smaller.join("  or  ")),
@@ -108,19 +111,19 @@ fn smaller(work: &Work) -> String {
 }
 
 fn heartbeat(work: &Work, done: u64, elapsed: Duration) -> String {
-    let left = left(work.runs, done, elapsed).map(|left| format!(", {left} left")).unwrap_or_default();
+    let left = time_left(work.runs, done, elapsed).map(|left| format!(", {left} left")).unwrap_or_default();
     format!("{}: {} of {} runs{left}", work.name, grouped(done), grouped(work.runs))
 }
 
 /// Formats the status next to a progress bar: `170 per second, 3 min left`.
 pub fn beside_bar(runs: u64, done: u64, elapsed: Duration) -> String {
-    match left(runs, done, elapsed) {
+    match time_left(runs, done, elapsed) {
         Some(left) => format!("{}, {left} left", speed(done, elapsed)),
         None => String::new(),
     }
 }
 
-fn left(runs: u64, done: u64, elapsed: Duration) -> Option<String> {
+fn time_left(runs: u64, done: u64, elapsed: Duration) -> Option<String> {
     let remaining = runs.saturating_sub(done);
     (done > 0).then(|| roughly(elapsed.as_secs_f64() / done as f64 * remaining as f64))
 }
@@ -128,6 +131,7 @@ fn left(runs: u64, done: u64, elapsed: Duration) -> Option<String> {
 /// Formats a rate: `170 per second`, `2.5 per second`, `one every 12 s`.
 fn speed(done: u64, elapsed: Duration) -> String {
     let per_second = done as f64 / elapsed.as_secs_f64().max(1e-3);
+    // The limits are the rates that round to 10.0 and to 1.0.
     match per_second {
         fast if fast >= 9.95 => format!("{} per second", grouped(fast.round() as u64)),
         slow if slow >= 0.95 => format!("{slow:.1} per second"),
@@ -138,6 +142,7 @@ fn speed(done: u64, elapsed: Duration) -> String {
 /// Formats an approximate duration: `40 s`, `3 min`, `5 h`, `12 days`, `190 years`.
 fn roughly(seconds: f64) -> String {
     let (minute, hour, day, year) = (60.0, 3_600.0, 86_400.0, 365.25 * 86_400.0);
+    // A unit is used from 1.5 of it, which rounds to 2, so "1 days" cannot occur.
     let (unit, name) = match seconds {
         s if s < 1.5 * minute => (1.0, "s"),
         s if s < 1.5 * hour => (minute, "min"),

@@ -1,4 +1,5 @@
-//! Summary lines on liveness and job outcomes.
+//! The lines of the verbose summary that say whether a lock's work got done: liveness failures, missed ticks of a
+//! scheduled job, and unfinished jobs. Each takes the rows of one lock.
 
 use fencepost_models::workload::Pace;
 use fencepost_scenarios::RowResult;
@@ -22,6 +23,7 @@ pub(crate) fn liveness_line(rows: &[&RowResult]) -> Option<Block> {
     Some(Block::result(liveness_label(worst), Signal::Fail, text, Vec::new()))
 }
 
+/// Counts the runs that are a liveness failure or left work undone.
 fn troubled_runs(row: &RowResult) -> u64 {
     row.liveness_failures + unfinished_runs(row)
 }
@@ -43,13 +45,13 @@ fn undone(row: &RowResult) -> u64 {
 /// Lists the ways in which progress failed.
 fn symptoms(row: &RowResult) -> Vec<String> {
     let (undone, waiting) = (undone(row), row.tally(Count::Unfinished).seeds);
-    let all_of = |number: u64, all: u64| match number == all {
-        true => format!("none of the {} jobs was finished", grouped(all)),
-        false => format!("{} of the {} jobs were not finished", grouped(number), grouped(all)),
-    };
     let mut symptoms = Vec::new();
     if undone > 0 {
-        symptoms.push(all_of(undone, row.planned_jobs));
+        let planned = grouped(row.planned_jobs);
+        symptoms.push(match undone == row.planned_jobs {
+            true => format!("none of the {planned} jobs was finished"),
+            false => format!("{} of the {planned} jobs were not finished", grouped(undone)),
+        });
     }
     if row.stuck_seeds > 0 {
         symptoms
@@ -67,14 +69,15 @@ fn symptoms(row: &RowResult) -> Vec<String> {
 
 /// Lists the known causes, with a seed count for those that do not apply to every failure.
 fn causes(row: &RowResult) -> Vec<String> {
-    let one = |(obstacle, seeds): (&_, &u64)| match *seeds == troubled_runs(row) {
+    let describe = |(obstacle, seeds): (&_, &u64)| match *seeds == troubled_runs(row) {
         true => format!("{obstacle}"),
         false => format!("{obstacle} (in {})", grouped(*seeds)),
     };
-    row.obstacles.iter().map(one).collect()
+    row.obstacles.iter().map(describe).collect()
 }
 
-/// Reports missed and duplicate runs of scheduled tasks.
+/// Reports the missed and duplicate runs of a scheduled job in the worst row, or returns `None` if there is no such
+/// job.
 pub(crate) fn ticks_line(rows: &[&RowResult]) -> Option<String> {
     let severity =
         |row: &&&RowResult| row.tally(Count::JobsMissed).total + row.tally(Count::DuplicateRuns).total;

@@ -20,11 +20,12 @@ pub fn published(
     width: usize,
 ) -> String {
     let Some(published) = &scenario.published else { return String::new() };
-    let given = scenario.parameters.iter().filter(|it| it.origin != Origin::Default);
+    let given = scenario.parameters.iter().filter(|parameter| parameter.origin != Origin::Default);
     // Keep each name on the same line as its value.
-    let given: Vec<String> =
-        given.map(|it| format!("{} {}", it.name, it.written).replace(' ', "\u{a0}")).collect();
-    let harms = workloads(results).into_iter().map(|it| rows::harm_title(Count::harm_of(it)));
+    let given: Vec<String> = given
+        .map(|parameter| format!("{} {}", parameter.name, parameter.written).replace(' ', "\u{a0}"))
+        .collect();
+    let harms = workloads(results).into_iter().map(|workload| rows::harm_title(Count::harm_of(workload)));
     let harms: Vec<&str> = harms.collect();
     let ours = format!(
         "Simulated: {} as a share of finished jobs (95 % confidence interval), with {}:",
@@ -40,6 +41,7 @@ pub fn published(
     render(&blocks, width, false)
 }
 
+/// Returns the table with each row's share of harmed jobs.
 fn shares(results: &Results) -> Block {
     let is_only_workload = workloads(results).len() == 1;
     let name = |row: &RowResult| {

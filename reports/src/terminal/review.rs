@@ -1,4 +1,7 @@
-//! The output of `fencepost review`. A ranking or a lease table takes the place of the details, to fit a screen.
+//! The terminal output of `fencepost review`. The wording is in `review`, and this file selects what fits a screen.
+//!
+//! One design gets its verdict, its table of tests and its caveats. With several designs, or with `--pauses`, a ranking
+//! or a table of leases takes the place of those details. `--verbose` shows everything.
 
 use fencepost_scenarios::review::{self, Review};
 
@@ -8,9 +11,11 @@ use crate::review::{Sizing, Summary, caveats, document, findings, proof, table, 
 use crate::signal::{Label, Signal};
 
 /// The height of a screen, in lines.
-const SCREEN: usize = 40;
-/// The length of the bar for the highest rate.
-const BAR: f64 = 16.0;
+const SCREEN_LINES: usize = 40;
+/// The length of the bar for the highest rate, in columns.
+const BAR_MAX: f64 = 16.0;
+/// The position of the daily rate in the table of leases.
+const RATE_COLUMN: usize = 1;
 
 /// Renders the conclusions of a review.
 pub fn text(summary: &Summary<'_>, width: usize, colour: bool) -> String {
@@ -41,30 +46,31 @@ pub fn verbose(summary: &Summary<'_>, width: usize, colour: bool) -> String {
     render(&blocks, width, colour)
 }
 
+/// Returns the title, the design's description, the verdict and the fix. Unless `has_room`, a design that fails leaves
+/// the proof to the table.
 fn answer(review: &Review, has_room: bool) -> Vec<Block> {
-    let heading = [
+    let mut blocks = vec![
         Block::Title(format!("Review of {}", title(review))),
         Block::Note(table::description(&review.original)),
     ];
-    heading
-        .into_iter()
-        .chain(document::answer_with(review, has_room).into_iter().flat_map(|it| [Block::Gap, it]))
-        .collect()
+    for paragraph in document::answer_with(review, has_room) {
+        blocks.extend([Block::Gap, paragraph]);
+    }
+    blocks
 }
 
-/// Returns the table with a column for the design and one for its fix.
+/// Returns the table with a line for each test, a column for the design and one for its fix.
 fn results(review: &Review) -> Block {
     let (labels, designs): (Vec<_>, Vec<_>) = table::rows(review).into_iter().unzip();
-    let column = |it| {
-        let cells = table::cells(it).into_iter().map(|it| Label::new(it.long, it.short.signal));
-        Vec::from_iter(cells.chain(table::outages(it).into_iter().map(Label::from)))
-    };
-    let tests = table::tests(&designs);
-    let columns = Vec::from_iter(designs.into_iter().map(column));
-    let row = |(index, test): (usize, &str)| {
-        Row::from_iter([test.into()].into_iter().chain(columns.iter().map(|it| it[index].clone())))
-    };
-    Block::table("Results", &[vec![""], labels].concat(), tests.into_iter().enumerate().map(row))
+    let mut rows = Vec::from_iter(table::tests(&designs).map(|test| Row::from_iter([test])));
+    for design in designs {
+        let tests = table::cells(design).into_iter().map(|cell| Label::new(cell.long, cell.short.signal));
+        let column = Vec::from_iter(tests.chain(table::outages(design).map(Label::from)));
+        for (index, row) in rows.iter_mut().enumerate() {
+            row.cells.push(column[index].clone());
+        }
+    }
+    Block::table("Results", &[vec![""], labels].concat(), rows)
 }
 
 /// Lays out one design. The optional paragraphs give way, from the last, until it fits, then the blank lines around
@@ -81,31 +87,41 @@ fn screen(summary: &Summary<'_>, review: &Review, width: usize) -> Vec<Block> {
         let terms = Block::Terms([&optional[..count], &caveats::essential(review)].concat());
         [answer(review, has_room), vec![results(review)], vec![terms, command.clone()]]
     };
-    let height = |blocks: &Vec<Block>| render(blocks, width, false).lines().count();
-    let spaced = (0..=optional.len()).rev().map(|count| parts(count, true).join(&Block::Gap));
-    let dense = std::iter::once_with(|| parts(0, true).concat());
+    let height = |blocks: &[Block]| render(blocks, width, false).lines().count();
     // One line is left for a hint or the prompt, if possible.
-    spaced
-        .chain(dense)
-        .find(|blocks| height(blocks) < SCREEN)
-        .or_else(|| Some(parts(0, false).concat()).filter(|blocks| height(blocks) <= SCREEN))
-        .unwrap_or_else(|| parts(0, true).join(&Block::Gap))
+    for count in (0..=optional.len()).rev() {
+        let spaced = parts(count, true).join(&Block::Gap);
+        if height(&spaced) < SCREEN_LINES {
+            return spaced;
+        }
+    }
+    let dense = parts(0, true).concat();
+    if height(&dense) < SCREEN_LINES {
+        return dense;
+    }
+    let without_proof = parts(0, false).concat();
+    if height(&without_proof) <= SCREEN_LINES {
+        return without_proof;
+    }
+    // Nothing fits, so the blank lines and the proof are not given up in vain.
+    parts(0, true).join(&Block::Gap)
 }
 
+/// Returns the recommendation, and a numbered section on each design, the best first.
 fn ranking(summary: &Summary<'_>) -> Vec<Block> {
-    let place = |(review, number): (&Review, usize)| {
-        let outage = caveats::dead_holder(review.best()).filter(|_| review.best().outage.is_some());
-        let blocks = document::answer(review).into_iter().chain(outage.map(Block::text));
-        Block::Section(Section { number: Some(number), ..Section::new(title(review), blocks.collect()) })
-    };
-    [summary.recommendation()]
-        .into_iter()
-        .chain(review::ranked(summary.reviews).into_iter().zip(1..).map(place))
-        .collect()
+    let mut blocks = vec![summary.recommendation()];
+    for (review, rank) in review::ranked(summary.reviews).into_iter().zip(1..) {
+        let mut paragraphs = document::answer(review);
+        paragraphs.extend(caveats::dead_holder(review.best()).map(Block::text));
+        blocks
+            .push(Block::Section(Section { number: Some(rank), ..Section::new(title(review), paragraphs) }));
+    }
+    blocks
 }
 
+/// Returns the section of `--pauses`: for each design, the risk of its own lease and a table of other leases.
 fn leases(sizing: &Sizing) -> Block {
-    let rates = sizing.curves.iter().flat_map(|(_, risks)| risks).filter_map(|it| sizing.per_day(it));
+    let rates = sizing.curves.iter().flat_map(|(_, risks)| risks).filter_map(|risk| sizing.per_day(risk));
     let highest = rates.fold(0.0, f64::max);
     let mut blocks = Vec::new();
     for (design, risks) in &sizing.curves {
@@ -118,8 +134,9 @@ fn leases(sizing: &Sizing) -> Block {
         // A bar before each rate stands in for the chart of a page.
         for (row, risk) in table.rows.iter_mut().zip(risks) {
             let Some(rate) = sizing.per_day(risk) else { continue };
-            let bar = "#".repeat((rate / highest * BAR).ceil() as usize);
-            row.cells[1] = Label::new(format!("{bar} {}", row.cells[1].text), Signal::Warn);
+            let bar = "#".repeat((rate / highest * BAR_MAX).ceil() as usize);
+            let cell = &mut row.cells[RATE_COLUMN];
+            *cell = Label::new(format!("{bar} {}", cell.text), Signal::Warn);
         }
         blocks.push(Block::Table(table));
     }

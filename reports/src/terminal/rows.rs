@@ -1,4 +1,5 @@
-//! The verbose tables: one per workload, with a row for each lock and fence mode.
+//! The tables of `scenario --verbose`: one per workload, with a row for each lock and fence. Their cells count the
+//! seeds that have an anomaly, and the sweeps and HTML pages reuse some of them.
 
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::RowResult;
@@ -15,6 +16,8 @@ use crate::unit::Unit;
 
 /// Minimum terminal width for the stale-write columns.
 const WIDE: usize = 112;
+/// The position at which the stale-write columns are inserted, between the anomalies and the verdict.
+const STALE_COLUMN: usize = 3;
 
 /// Returns the table of one workload, grouped by lock.
 pub(crate) fn table(
@@ -28,19 +31,24 @@ pub(crate) fn table(
     let stale = (width >= WIDE).then(|| Unit::of(rows.iter().copied()));
     let harm = Count::harm_of(workload);
     let mut header = vec!["fence", "double holders", harm_title(harm), "verdict", "blame"];
-    header.splice(
-        3..3,
-        stale.into_iter().flat_map(|unit| match unit {
+    if let Some(unit) = stale {
+        let titles = match unit {
             Unit::Total => ["stale accepted", "stale rejected"],
             Unit::PerRun => ["stale accepted/run", "rejected/run"],
-        }),
-    );
-    let of_lock = |rows: &[&RowResult]| {
-        let mut heading = Some(format!("{}, {}", rows[0].row.lock.name, counted(rows[0].seeds, "seed")));
-        let cells = rows.iter().map(|row| cells(row, verdicts.basis(row.row), harm, notes, stale));
-        Vec::from_iter(cells.map(|cells| Row { cells, heading: heading.take(), ..Row::default() }))
-    };
-    Block::table(workload.name, &header, rows.chunk_by(|a, b| a.row.lock == b.row.lock).flat_map(of_lock))
+        };
+        header.splice(STALE_COLUMN..STALE_COLUMN, titles);
+    }
+    let mut lines = Vec::new();
+    for of_lock in rows.chunk_by(|a, b| a.row.lock == b.row.lock) {
+        // Only a lock's first line carries its heading.
+        let mut heading =
+            Some(format!("{}, {}", of_lock[0].row.lock.name, counted(of_lock[0].seeds, "seed")));
+        for result in of_lock {
+            let cells = cells(result, verdicts.basis(result.row), harm, notes, stale);
+            lines.push(Row { cells, heading: heading.take(), ..Row::default() });
+        }
+    }
+    Block::table(workload.name, &header, lines)
 }
 
 fn cells(row: &RowResult, basis: Basis, harm: Count, notes: &Notes, stale: Option<Unit>) -> Vec<Label> {
@@ -53,15 +61,14 @@ fn cells(row: &RowResult, basis: Basis, harm: Count, notes: &Notes, stale: Optio
         blame(row).into(),
     ];
     if let Some(unit) = stale {
-        cells.splice(
-            3..3,
-            [Count::StaleAccepted, Count::StaleRejected]
-                .map(|it| unit.format(row.tally(it).total, row.seeds).into()),
-        );
+        let counts = [Count::StaleAccepted, Count::StaleRejected];
+        let totals = counts.map(|count| unit.format(row.tally(count).total, row.seeds).into());
+        cells.splice(STALE_COLUMN..STALE_COLUMN, totals);
     }
     cells
 }
 
+/// Returns the column title for the data anomaly that is typical of a workload.
 pub(crate) fn harm_title(harm: Count) -> &'static str {
     if harm == Count::DoubleDebits { "double debits" } else { "lost debits" }
 }
@@ -79,6 +86,7 @@ pub(crate) fn worst(row: &RowResult, harm: Count) -> (Count, &'static str) {
     all.into_iter().rev().max_by_key(|(count, _)| row.tally(*count).seeds).unwrap_or((harm, ""))
 }
 
+/// Formats the rate of the [`worst`] data anomaly.
 pub(crate) fn worst_cell(row: &RowResult, harm: Count) -> String {
     let (count, word) = worst(row, harm);
     seeds_with(row, count) + word
@@ -99,6 +107,7 @@ pub(crate) fn written_back(row: &RowResult) -> Option<String> {
     })
 }
 
+/// Formats the rate of seeds that have an anomaly, with its confidence interval.
 pub(crate) fn seeds_with(row: &RowResult, count: Count) -> String {
     rate(row.tally(count).seeds, row.seeds)
 }

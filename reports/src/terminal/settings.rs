@@ -21,8 +21,10 @@ pub fn text(scenario: &str, sections: &[Section], width: usize, colour: bool) ->
         if !heading.is_empty() {
             text += &format!("{}\n", paint.strong(heading));
         }
-        let fitting = settings.iter().filter(|it| columns(&it.line) + GAP + columns(&it.origin) + 2 <= width);
-        let column = fitting.map(|it| columns(&it.line)).max().unwrap_or(0) + GAP;
+        // The comments line up after the longest setting that has room for its own, including the `# `.
+        let fits = |setting: &&Setting| columns(&setting.line) + GAP + columns(&setting.origin) + 2 <= width;
+        let column =
+            settings.iter().filter(fits).map(|setting| columns(&setting.line)).max().unwrap_or(0) + GAP;
         for setting in settings {
             text += &line(setting, column, width, paint);
         }
@@ -30,6 +32,8 @@ pub fn text(scenario: &str, sections: &[Section], width: usize, colour: bool) ->
     text
 }
 
+/// Renders a setting with its source as a comment at `column`, or as near to that as fits. If the two do not fit on one
+/// line, the comment goes above.
 fn line(Setting { line, origin }: &Setting, column: usize, width: usize, paint: Paint) -> String {
     let comment = format!("# {origin}");
     let (taken, needed) = (columns(line), columns(&comment));

@@ -15,12 +15,14 @@ pub fn text(story: &Story, width: usize, colour: bool) -> String {
 
 /// Renders the story in parts for stepping: the setup, each step, and each closing section.
 pub fn parts(story: &Story, width: usize, colour: bool) -> Vec<String> {
-    let describe = |it: Subject| format!(": finding {} of {}, {}", it.number, grouped(it.of), harm(it.kind));
+    let describe = |subject: Subject| {
+        format!(": finding {} of {}, {}", subject.number, grouped(subject.of), harm(subject.kind))
+    };
     let title = format!("What happened{}", story.subject().map(describe).unwrap_or_default());
     let nothing = Vec::from_iter(story.steps().is_empty().then(|| Block::text("Nothing.")));
     let head = render(&[section(story.setting()), Block::section(title, nothing)], width, colour);
     let steps = entries(&[Block::Narrative(story.steps().to_vec())], width, colour);
-    let ending = story.ending().iter().map(|it| render(&[section(it)], width, colour));
+    let ending = story.ending().iter().map(|closing| render(&[section(closing)], width, colour));
     [head.trim_start_matches('\n').to_owned()].into_iter().chain(steps).chain(ending).collect()
 }
 

@@ -1,4 +1,5 @@
-//! The output of `fencepost suite`.
+//! The output of `fencepost suite`: a status line for each scenario or design file with its problems beneath, and the
+//! totals.
 
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::internal::fence_label;
@@ -19,7 +20,8 @@ use crate::terminal::paint::Paint;
 /// The indent of the lines beneath a status line, which aligns them with the file's name.
 const INDENT: &str = "      ";
 
-/// Renders the status of a file, and the blocks beneath it. The status line is never wrapped, so that it can be searched.
+/// Renders the status of a file, and the blocks beneath it. The status line is never wrapped, so that it can be
+/// searched.
 fn with_status(status: Label, text: &str, blocks: &[Block], width: usize, colour: bool) -> String {
     // `ERROR` is one letter longer than the usual words.
     let gap = if status.text.len() + 1 == INDENT.len() { " " } else { "  " };
@@ -52,12 +54,12 @@ pub fn line(outcome: &Outcome, program: &Program, width: usize, colour: bool) ->
     let Ok(verdict @ Verdict { scenario, results, .. }) = &outcome.verdict else {
         return with_status(status, &escape::name(&outcome.file), &[], width, colour);
     };
-    let locks = Vec::from_iter(results.rows.iter().map(|it| it.row.lock));
+    let locks = Vec::from_iter(results.rows.iter().map(|result| result.row.lock));
     let notes = [
         Selection::omissions(scenario, &RowFilter::default()),
         left_out(scenario, results),
         scenario.unused_settings(&locks),
-        scenario.unused_in(results.rows.iter().map(|it| it.row)),
+        scenario.unused_in(results.rows.iter().map(|result| result.row)),
     ];
     let mut blocks = Block::lines(notes.concat());
     blocks.extend(problems(verdict, program).into_iter().map(|(text, replay)| Block::problem(text, replay)));
@@ -74,8 +76,12 @@ pub fn line(outcome: &Outcome, program: &Program, width: usize, colour: bool) ->
 
 /// Says what to do with a file whose failure has stopped occurring.
 fn next_step(verdict: &Verdict) -> Option<&'static str> {
-    let is_absent = |it: &Failure| {
-        verdict.scenario.expected_failures(it.row).contains(&format!("{} {}", it.key, it.expected))
+    // A check that expects a failure is not met, so that failure did not occur.
+    let is_absent = |failure: &Failure| {
+        verdict
+            .scenario
+            .expected_failures(failure.row)
+            .contains(&format!("{} {}", failure.key, failure.expected))
     };
     (verdict.scenario.expects_only_failures() && verdict.failures.iter().any(is_absent))
         .then_some("if you have fixed this failure, add `fixed = true` to its [[expect]]")
@@ -130,12 +136,11 @@ fn inconclusive(verdict: &Verdict) -> Vec<(String, Option<String>)> {
 
 /// Notes that passing does not mean safe, if a scenario passed with corrupted data.
 pub fn allowed_losses(report: &Report) -> String {
-    let passed = report
-        .outcomes
-        .iter()
-        .filter(|it| it.status() == Status::Passed && !it.reproduces())
-        .flat_map(|it| &it.verdict);
-    match passed.filter(|it| it.results.rows.iter().any(|row| row.first_harmed_seed().is_some())).count() {
+    let is_plain_pass = |outcome: &&Outcome| outcome.status() == Status::Passed && !outcome.reproduces();
+    let passed = report.outcomes.iter().filter(is_plain_pass).flat_map(|outcome| &outcome.verdict);
+    let has_wrong_data =
+        |verdict: &&Verdict| verdict.results.rows.iter().any(|row| row.first_harmed_seed().is_some());
+    match passed.filter(has_wrong_data).count() {
         0 => String::new(),
         files => format!("\nDebits were lost or doubled in {files} of the passing files, which allow that."),
     }
@@ -167,9 +172,10 @@ pub fn whole_totals(report: Whole<'_>) -> String {
         (Status::NotJudged, "not judged"),
         (Status::Unfinished, "not finished"),
     ] {
-        text.extend(
-            Some(report.count(status)).filter(|count| *count > 0).map(|count| format!(", {count} {name}")),
-        );
+        let count = report.count(status);
+        if count > 0 {
+            text += &format!(", {count} {name}");
+        }
     }
     text + "\n"
 }

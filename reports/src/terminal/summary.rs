@@ -1,4 +1,5 @@
-//! The output of `fencepost scenario` in three lengths: [`answer`], [`overview`](fn@overview) and [`summary`].
+//! The tabular output of `fencepost scenario` in three lengths: [`answer`] for `--quiet`, [`overview`](fn@overview) for
+//! `--all` and [`summary`] for `--verbose`. The default screen, which tells the story of one run, is in `brief`.
 
 mod grid;
 mod judged;
@@ -27,6 +28,9 @@ pub use judged::Judgement;
 pub(crate) use judged::{alarms, failed_check, judged};
 pub(crate) use overview::{costs, lines};
 
+/// The shortest outage for which a replay is suggested, in milliseconds.
+const REPLAYED_OUTAGE_MIN_MS: u64 = 1_000;
+
 /// Display options.
 #[derive(Clone, Copy, Debug)]
 pub struct View<'a> {
@@ -52,8 +56,9 @@ pub fn summary(scenario: &Scenario, results: &Results, judgement: Judgement<'_>,
         let verdicts = Verdicts::of(scenario, results);
         let notes = Notes::of(&results.rows, &verdicts);
         let mut sections = [vec![setting::story(scenario)], setting::setups(scenario, results)].concat();
-        sections
-            .extend(workloads(results).iter().map(|it| workload_part(it, results, &verdicts, &notes, view)));
+        for workload in workloads(results) {
+            sections.push(workload_table(workload, results, &verdicts, &notes, view));
+        }
         sections.extend([
             Block::lines(notes.lines().chain(results.rows.iter().filter_map(rows::written_back))),
             verdicts::verdicts(scenario, results, &verdicts),
@@ -97,12 +102,13 @@ fn with_overview(
 fn joined(sections: Vec<Vec<Block>>) -> Vec<Block> {
     sections
         .into_iter()
-        .filter(|it| !it.is_empty())
-        .flat_map(|it| it.into_iter().chain([Block::Gap]))
+        .filter(|blocks| !blocks.is_empty())
+        .flat_map(|blocks| blocks.into_iter().chain([Block::Gap]))
         .collect()
 }
 
-fn workload_part(
+/// Returns the verbose table of a workload under its title.
+fn workload_table(
     workload: &WorkloadInfo,
     results: &Results,
     verdicts: &Verdicts<'_>,
@@ -135,6 +141,8 @@ fn seeds_of(results: &Results) -> String {
     }
 }
 
+/// Returns the end of the verbose summary: the extent and digest of the runs, and the commands that replay failures.
+/// A seed does not reproduce a run on real servers, so those get only the next steps.
 fn closing(scenario: &Scenario, results: &Results, view: View<'_>) -> Vec<Block> {
     if scenario.measurement().is_some() {
         return overview::next_steps(scenario, results, view.program);
@@ -163,27 +171,32 @@ fn closing(scenario: &Scenario, results: &Results, view: View<'_>) -> Vec<Block>
     blocks
 }
 
-/// Returns one run per failing fence of the first failing lock. If no data anomaly occurred, returns the first run
-/// with any violation, or else the one with the longest notable outage.
+/// Returns the runs that are worth a replay, each as its row and seed.
+///
+/// Those are one run per failing fence of the first lock with wrong data. If no data anomaly occurred, it is the first
+/// run with any violation, or else the one with the longest notable outage.
 fn examples(results: &Results) -> Vec<(&RowResult, u64)> {
     let mut examples: Vec<(&RowResult, u64)> = Vec::new();
-    for row in &results.rows {
-        let is_new = examples.iter().all(|(it, _)| it.row.fence != row.row.fence);
-        let same_lock = examples.first().is_none_or(|(it, _)| it.row.lock == row.row.lock);
-        if let (Some(seed), true, true) = (row.first_harmed_seed(), is_new, same_lock) {
-            examples.push((row, seed));
+    for result in &results.rows {
+        let Some(seed) = result.first_harmed_seed() else { continue };
+        let is_new_fence = examples.iter().all(|(chosen, _)| chosen.row.fence != result.row.fence);
+        let is_same_lock = examples.first().is_none_or(|(chosen, _)| chosen.row.lock == result.row.lock);
+        if is_new_fence && is_same_lock {
+            examples.push((result, seed));
         }
     }
     if examples.is_empty() {
-        let broken = |row| Some((row, RowResult::first_example_seed(row)?));
-        examples.extend(results.rows.iter().find_map(broken));
-    }
-    if examples.is_empty() {
-        let notable = results.rows.iter().filter(|row| has_notable_outage(row));
-        let outages = notable.filter_map(|row| Some((row, row.measure(Measure::OutageMaxMs)?)));
-        let longest =
-            outages.filter(|(_, outage)| outage.value >= 1_000).rev().max_by_key(|(_, outage)| outage.value);
-        examples.extend(longest.and_then(|(row, outage)| Some((row, outage.example?.seed))));
+        let first_violation = results.rows.iter().find_map(|row| Some((row, row.first_example_seed()?)));
+        examples.extend(first_violation.or_else(|| longest_outage_run(results)));
     }
     examples
+}
+
+/// Returns the row and seed of the longest notable outage. The first row wins a tie.
+fn longest_outage_run(results: &Results) -> Option<(&RowResult, u64)> {
+    let notable = results.rows.iter().filter(|row| has_notable_outage(row));
+    let outages = notable.filter_map(|row| Some((row, row.measure(Measure::OutageMaxMs)?)));
+    let long_enough = outages.filter(|(_, outage)| outage.value >= REPLAYED_OUTAGE_MIN_MS);
+    let (row, longest) = long_enough.rev().max_by_key(|(_, outage)| outage.value)?;
+    Some((row, longest.example?.seed))
 }

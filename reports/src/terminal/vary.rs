@@ -1,4 +1,7 @@
-//! The output of `fencepost scenario --vary`: a curve per row, a table per lock, or phase diagrams.
+//! The output of `fencepost scenario --vary`, which runs a scenario at each value (*point*) of one or two parameters.
+//!
+//! One parameter gives a curve for each row, or one table of all locks (`answers`) if there are many rows. Two give a
+//! phase diagram (`diagram`). `records` writes either as CSV.
 
 mod answers;
 mod diagram;
@@ -59,24 +62,29 @@ pub fn text(
     let mut failed = sweep.points.iter().zip(failures).filter(|(_, failures)| !failures.is_empty());
     for (point, failures) in failed.by_ref().take(listed) {
         let values = sweep.label(point);
-        remarks
-            .extend(failures.iter().map(|it| failed_check(&point.scenario, it, Some(&values), view.program)));
+        for failure in failures {
+            remarks.push(failed_check(&point.scenario, failure, Some(&values), view.program));
+        }
     }
     if let more @ 1.. = failed.count() as u64 {
         remarks
             .push(Block::line(format!("The requirements were not met in {}.", counted(more, "more cell"))));
     }
-    blocks.extend(remarks.into_iter().flat_map(|it| [Block::Gap, it]));
+    blocks.extend(remarks.into_iter().flat_map(|remark| [Block::Gap, remark]));
     view.render(&blocks)
 }
 
-/// Reports the last point whose fault is too small for its lease. In a sweep of the lease, its remedy suits them all.
+/// Reports the last point whose fault is too small for its lease, preferring one that is inconclusive for that reason.
+/// In a sweep of the lease, its remedy suits them all.
 fn small_faults(sweep: &Sweep, results: &[Results]) -> Option<Block> {
-    let rows =
-        sweep.points.iter().zip(results).flat_map(|(point, it)| it.rows.iter().map(move |row| (point, row)));
-    let noted =
-        rows.filter_map(|(point, row)| Some((point, row.has_outgrown_fault(), row.small_fault_note()?)));
-    let (point, is_inconclusive, note) = noted.max_by_key(|(_, is_inconclusive, _)| *is_inconclusive)?;
+    let mut noted = Vec::new();
+    for (point, of_point) in sweep.points.iter().zip(results) {
+        for row in &of_point.rows {
+            noted.extend(row.small_fault_note().map(|note| (point, row.has_outgrown_fault(), note)));
+        }
+    }
+    let (point, is_inconclusive, note) =
+        noted.into_iter().max_by_key(|(_, is_inconclusive, _)| *is_inconclusive)?;
     let label = if is_inconclusive { "INCONCLUSIVE" } else { "NOTE" };
     Some(Block::line(Label::new(format!("{label} at {}: {note}.", sweep.label(point)), Signal::Unknown)))
 }
@@ -112,22 +120,23 @@ fn curves(scenario: &Scenario, vary: &Vary, points: &[Point<'_>], view: View<'_>
 
 /// Returns the section of one row, which has at least one point.
 fn curve(key: &str, points: &[(&str, &RowResult)], width: usize) -> Block {
-    let RowResult { row, seeds, .. } = points[0].1;
+    let (_, RowResult { row, seeds, .. }) = points[0];
     let (lock, fence, harm) = (row.lock.name, fence_label(row.fence), Count::harm_of(row.workload));
     let title = format!("{lock}, fence {fence}, {}, {} seeds each", row.workload.name, grouped(*seeds));
     let value_width = points.iter().map(|(value, _)| value.chars().count()).fold(key.len(), usize::max);
     let bar_width = width.saturating_sub(value_width + RATES_WIDTH).clamp(8, BAR_MAX);
     let anomalies = points.iter().map(|(value, row)| {
-        let rest = obstacle(row).unwrap_or_else(|| bar(row, rows::worst(row, harm).0, bar_width).into());
+        let (worst_anomaly, _) = rows::worst(row, harm);
+        let bar_or_reason = obstacle(row).unwrap_or_else(|| bar(row, worst_anomaly, bar_width).into());
         let cells =
             [value.to_string(), rows::seeds_with(row, Count::DoubleHolders), rows::worst_cell(row, harm)];
-        Row::from_iter(cells.map(Label::from).into_iter().chain([rest]))
+        Row::from_iter(cells.map(Label::from).into_iter().chain([bar_or_reason]))
     });
     let mut tables =
         vec![Block::table(&title, &[key, "double holders", rows::harm_title(harm), ""], anomalies)];
     if points.iter().any(|(_, row)| availability::has_notable_outage(row)) {
         let outages = points.iter().map(|(value, row)| {
-            let lost = row.measure(Measure::LocksLost).map(|it| rate(it.runs, row.seeds));
+            let lost = row.measure(Measure::LocksLost).map(|reading| rate(reading.runs, row.seeds));
             Row::from_iter(
                 [Some(value.to_string()), lost, availability::outage(&[row])].map(Option::unwrap_or_default),
             )
@@ -155,6 +164,8 @@ fn obstacle(row: &RowResult) -> Option<Label> {
     Some(Label::new(reason, Signal::Unknown))
 }
 
+/// Draws the confidence interval of an anomaly's rate: solid up to its lower bound, and shaded up to its upper one. A
+/// rate of 100 % is `width` columns long.
 fn bar(row: &RowResult, count: Count, width: usize) -> String {
     let ends = row.interval(count);
     let columns = |rate: f64| (rate * width as f64).round() as usize;
@@ -172,9 +183,9 @@ fn bar(row: &RowResult, count: Count, width: usize) -> String {
 pub fn csv(vary: &Vary, points: &[Point<'_>]) -> Result<String, csv::Error> {
     records::csv(
         std::slice::from_ref(vary),
-        points
-            .iter()
-            .map(|it| (vec![it.value.to_owned()], it.results, Verdicts::without_scenario(it.results))),
+        points.iter().map(|point| {
+            (vec![point.value.to_owned()], point.results, Verdicts::without_scenario(point.results))
+        }),
     )
 }
 
@@ -186,7 +197,8 @@ pub fn sweep_csv(sweep: &Sweep, results: &[Results]) -> Result<String, csv::Erro
     let points = sweep.points.iter().zip(results);
     records::csv(
         &sweep.axes,
-        points.map(|(it, results)| (it.values.clone(), results, Verdicts::of(&it.scenario, results))),
+        points
+            .map(|(point, results)| (point.values.clone(), results, Verdicts::of(&point.scenario, results))),
     )
 }
 
@@ -199,6 +211,6 @@ pub fn alarms(
     view: View<'_>,
 ) -> String {
     let values = format!("{}={}", vary.key, point.value);
-    let checks = failures.iter().map(|it| failed_check(scenario, it, Some(&values), view.program));
-    view.render(&Vec::from_iter(checks.flat_map(|it| [Block::Gap, it])))
+    let checks = failures.iter().map(|failure| failed_check(scenario, failure, Some(&values), view.program));
+    view.render(&Vec::from_iter(checks.flat_map(|check| [Block::Gap, check])))
 }

@@ -16,6 +16,10 @@ use crate::signal::Signal;
 use crate::story::blame;
 use crate::story::wording::{harm, instant, span};
 
+/// The blame rule for a client whose operation ended or altered another's tenure (see `docs/contract.md`). That does
+/// not depend on when the lease would have expired.
+const FOREIGN_OPERATION_RULE: u8 = 1;
+
 /// Renders the guarantees, findings and blame of a Fencepost history, from its analysis alone.
 pub fn own(name: &str, analysis: &Analysis, view: View) -> String {
     Native { analysis, history: None }.render(name, view)
@@ -47,7 +51,7 @@ impl<'h> Native<'h> {
         let party = finding.blame.party();
         match self.certainty(finding) {
             Certainty::Undecided => return None,
-            Certainty::Known if finding.rule == 1 => return Some(party),
+            Certainty::Known if finding.rule == FOREIGN_OPERATION_RULE => return Some(party),
             Certainty::Known | Certainty::Estimated => {}
         }
         let rests_on_lease =
@@ -55,12 +59,21 @@ impl<'h> Native<'h> {
         let Some((older, newer)) = finding.older.zip(finding.newer).filter(|_| rests_on_lease) else {
             return Some(party);
         };
-        let ((header, _), (granted_ns, _)) = (self.history?, self.acknowledged(newer).next()?);
-        let (time_ns, last) =
+        self.had_surely_ended(older, newer)?.then_some(party)
+    }
+
+    /// Returns whether the `older` hold was released or had expired when the `newer` one was granted, or `None` if the
+    /// history lacks the operations that show it.
+    fn had_surely_ended(self, older: Hold, newer: Hold) -> Option<bool> {
+        let (header, _) = self.history?;
+        let (granted_ns, _) = self.acknowledged(newer).next()?;
+        let (completed_ns, last_op) =
             self.acknowledged(older).take_while(|(time_ns, _)| *time_ns <= granted_ns).last()?;
-        let ttl_ns = last.ttl_ns.unwrap_or(header.locks.get(last.lock?.0 as usize)?.ttl_ns);
-        (last.f == F::Release || last.sent_ns.unwrap_or(time_ns).saturating_add(ttl_ns) <= granted_ns)
-            .then_some(party)
+        let lock = header.locks.get(last_op.lock?.0 as usize)?;
+        // Without `sent_ns`, the lease is counted from the response, which is the latest that it can have begun.
+        let start_ns = last_op.sent_ns.unwrap_or(completed_ns);
+        let expiry_ns = start_ns.saturating_add(last_op.ttl_ns.unwrap_or(lock.ttl_ns));
+        Some(last_op.f == F::Release || expiry_ns <= granted_ns)
     }
 
     fn certainty(self, finding: &Finding) -> Certainty {
@@ -97,19 +110,26 @@ impl<'h> Native<'h> {
             counted(analysis.counts.operations, "completed operation"),
             counted(analysis.findings_total, "finding"),
         );
-        let mut first = format!("  {name}: {operations}, {findings}");
+        let mut headline = format!("  {name}: {operations}, {findings}");
         for (status, label) in [(Line::Broken, "violated"), (Line::Unknown, "unknown"), (Line::Kept, "kept")]
         {
             let names: Vec<&str> = Promise::ALL
                 .into_iter()
-                .filter(|it| analysis.contract.line(*it) == status)
+                .filter(|promise| analysis.contract.line(*promise) == status)
                 .map(Promise::name)
                 .collect();
-            first.extend((!names.is_empty()).then(|| format!("; {label}: {}", names.join(", "))));
+            headline.extend((!names.is_empty()).then(|| format!("; {label}: {}", names.join(", "))));
         }
-        Block::result(word, signal, first, if is_short { Vec::new() } else { Block::lines(self.details()) })
+        Block::result(
+            word,
+            signal,
+            headline,
+            if is_short { Vec::new() } else { Block::lines(self.details()) },
+        )
     }
 
+    /// Returns the lines under the verdict: the lock's linearizability, the double holders, and each finding with its
+    /// blame.
     fn details(self) -> Vec<String> {
         let (analysis, mut lines) = (self.analysis, Vec::new());
         if let Some((header, entries)) = self.history {
@@ -148,10 +168,14 @@ impl<'h> Native<'h> {
         lines
     }
 
+    /// Names the two clients of an overlap, after a comma. Returns `None` for any other finding, or without the
+    /// history.
     fn holders(self, finding: &Finding) -> Option<String> {
         let (header, _) = self.history.filter(|_| finding.kind == FindingKind::Overlap)?;
         let name = |hold| {
-            Some(header.workers.get(self.acknowledged(hold).next()?.1.worker.0 as usize)?.name.escape_debug())
+            let (_, first_op) = self.acknowledged(hold).next()?;
+            let worker = header.workers.get(first_op.worker.0 as usize)?;
+            Some(worker.name.escape_debug())
         };
         Some(format!(", {} and {}", name(finding.older?)?, name(finding.newer?)?))
     }

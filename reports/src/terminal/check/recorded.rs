@@ -1,4 +1,8 @@
-//! The report on a history that clients recorded: the service, the holders, the data and the assumptions.
+//! The output of `fencepost check` on a log or history that real clients recorded.
+//!
+//! It reports on the lock service, the double holders and the data, and then on how the input was read. Such a history
+//! has no records of the service and its clocks may be skewed, so a count can have *definite* and *possible* cases, and
+//! a cause is only inferred.
 
 use std::ops::RangeInclusive;
 
@@ -40,6 +44,7 @@ pub fn recorded(name: &str, report: &Report, view: View) -> String {
     view.render(recorded_document(name, report, view.is_short, timeline))
 }
 
+/// Returns the report as one block: the verdict, with its notes and, unless `is_short`, the details and the `timeline`.
 pub(crate) fn recorded_document(
     name: &str,
     report: &Report,
@@ -47,21 +52,12 @@ pub(crate) fn recorded_document(
     timeline: Option<Block>,
 ) -> Block {
     let mut blocks =
-        Block::lines(report.notes.iter().chain(&report.blind_spots).map(|it| format!("Note: {it}")));
+        Block::lines(report.notes.iter().chain(&report.blind_spots).map(|note| format!("Note: {note}")));
     if !is_short {
-        if let Some(holders) = &report.holders {
-            let unchecked = "Lock service: not checked, because this log shows only who held the lock";
-            let service = report.lock.as_ref().map(|lock| verdict("Lock service", lock, report));
-            blocks
-                .extend([service.unwrap_or_else(|| Block::line(unchecked)), double_holders(holders, report)]);
-        }
-        blocks.extend(report.data.iter().flat_map(|judgement| data(judgement, report)));
-        blocks.extend([stale_writes(report), cause(report), blame(report), timeline].into_iter().flatten());
-        let assumptions = report.assumptions.iter().map(|it| (it.topic, vec![it.text.clone()]));
-        blocks.extend([records(report)].into_iter().chain(skipped_lines(report)));
-        blocks.push(Block::outline("Assumed:", [Block::Terms(assumptions.collect())]));
+        blocks.extend(details(report, timeline));
     }
-    let overlaps = report.count("double_holders").filter(|it| *it.end() > 0);
+    // A legal history can still have double holders, because even a correct lease allows them.
+    let overlaps = report.count("double_holders").filter(|count| *count.end() > 0);
     let (word, signal) = match report.status() {
         Status::Ok if overlaps.is_some() || !report.blind_spots.is_empty() => ("WARNING", Signal::Warn),
         Status::Ok => ("ok", Signal::Pass),
@@ -70,24 +66,46 @@ pub(crate) fn recorded_document(
     };
     let mut headline = format!("  {name}: {}", subject(report));
     if is_short {
-        headline.extend(overlaps.map(|it| format!("; double holders: {}", bounds(&it))));
-        let silent = report.holders.iter().filter(|it| it.silent > 0);
-        headline.extend(
-            silent.map(|it| format!("; {} taken over without a release", counted(it.silent, "hold"))),
-        );
+        headline.extend(overlaps.map(|count| format!("; double holders: {}", bounds(&count))));
+        if let Some(holders) = report.holders.as_ref().filter(|holders| holders.silent > 0) {
+            headline += &format!("; {} taken over without a release", counted(holders.silent, "hold"));
+        }
     }
     let mut document = Block::result(word, signal, headline, blocks);
     resolve(&mut document, &report.labels);
     document
 }
 
+/// Returns the results of each check, followed by an account of how the input was read.
+fn details(report: &Report, timeline: Option<Block>) -> Vec<Block> {
+    let mut blocks = Vec::new();
+    if let Some(holders) = &report.holders {
+        blocks.push(match &report.lock {
+            Some(judgement) => verdict("Lock service", judgement, report),
+            None => Block::line("Lock service: not checked, because this log shows only who held the lock"),
+        });
+        blocks.push(double_holders(holders, report));
+    }
+    blocks.extend(report.data.iter().flat_map(|judgement| data(judgement, report)));
+    blocks.extend([stale_writes(report), cause(report), blame(report), timeline].into_iter().flatten());
+    blocks.push(records(report));
+    blocks.extend(skipped_lines(report));
+    let assumptions =
+        report.assumptions.iter().map(|assumption| (assumption.topic, vec![assumption.text.clone()]));
+    blocks.push(Block::outline("Assumed:", [Block::Terms(assumptions.collect())]));
+    blocks
+}
+
 /// Describes what was checked, and why a check was inconclusive.
 fn subject(report: &Report) -> String {
     let models = report.judgements().map(model).collect::<Vec<_>>().join(" and ");
-    let events = report.judgements().map(|it| it.events).sum();
+    let events = report.judgements().map(|judgement| judgement.events).sum();
     let mut text = match report.holders.as_ref().filter(|_| models.is_empty()) {
         Some(holders) => counted(holders.grants, "grant"),
-        None => format!("{models}, {}", size(events, report.judgements().map(|it| it.answered).sum())),
+        None => format!(
+            "{models}, {}",
+            size(events, report.judgements().map(|judgement| judgement.answered).sum())
+        ),
     };
     for judgement in report.judgements() {
         if let Verdict::Unknown(why) = &judgement.verdict {
@@ -101,6 +119,7 @@ fn counterexample(judgement: &Judgement, report: &Report) -> Vec<Block> {
     if let Verdict::Illegal(why) = &judgement.verdict { explanation(why, &report.labels) } else { Vec::new() }
 }
 
+/// States whether the `subject`, such as the lock service, met its model, with a counterexample if it did not.
 fn verdict(subject: &str, judgement: &Judgement, report: &Report) -> Block {
     let property = if judgement.model == "set-full" { "consistent" } else { "linearizable" };
     let text = match judgement.verdict {
@@ -111,10 +130,11 @@ fn verdict(subject: &str, judgement: &Judgement, report: &Report) -> Block {
     Block::outline(text, counterexample(judgement, report))
 }
 
+/// Counts the double holders and lists the first few, the definite ones first.
 fn double_holders(holders: &Holders, report: &Report) -> Block {
     let (definite, possible): (Vec<&Overlap>, Vec<_>) =
-        holders.overlaps.iter().partition(|it| it.is_definite);
-    let overlaps = definite.into_iter().chain(possible).map(|it| overlap(holders, it));
+        holders.overlaps.iter().partition(|overlap| overlap.is_definite);
+    let overlaps = definite.into_iter().chain(possible).map(|pair| overlap(holders, pair));
     let mut details = examples(overlaps, holders.overlaps.len());
     if !holders.is_shared {
         details.push("not tested: no lock was granted to two clients".to_owned());
@@ -128,13 +148,15 @@ fn double_holders(holders: &Holders, report: &Report) -> Block {
     Block::outline(format!("Double holders: {count} in {grants} of {locks}"), Block::lines(details))
 }
 
+/// Returns the first few of `total` lines, and a count of the rest.
 fn examples(lines: impl Iterator<Item = String>, total: usize) -> Vec<String> {
     lines
         .take(EXAMPLES_MAX)
-        .chain(omitted(total, EXAMPLES_MAX).map(|it| it + " (--json lists all)"))
+        .chain(omitted(total, EXAMPLES_MAX).map(|more| more + " (--json lists all)"))
         .collect()
 }
 
+/// Reports on the data: the wrong debits of a ledger, or else the verdict on its model.
 fn data(judgement: &Judgement, report: &Report) -> Vec<Block> {
     let Some(debits) = &report.debits else {
         // Without a lock, the headline is already the verdict on the data.
@@ -158,10 +180,12 @@ fn data(judgement: &Judgement, report: &Report) -> Vec<Block> {
     vec![Block::outline(format!("Debits: {lost} lost, {double} double, {phantom} phantom"), details)]
 }
 
+/// Counts the writes that a client sent after the next grant, and lists the first few that were accepted.
 fn stale_writes(report: &Report) -> Option<Block> {
     let holders = report.holders.as_ref()?;
     let (accepted, rejected) = (report.count("stale_accepted")?, report.count("stale_rejected")?);
-    let stale = report.writes.iter().filter(|it| it.is_stale == Some(true) && it.outcome == Kind::Ok);
+    let stale =
+        report.writes.iter().filter(|write| write.is_stale == Some(true) && write.outcome == Kind::Ok);
     let lines = stale.filter_map(|write| {
         let who = client(&holders.holds[write.hold?].client);
         let what = write.debit.as_ref().map_or("a write".to_owned(), |id| format!("debit {id}"));
@@ -169,7 +193,7 @@ fn stale_writes(report: &Report) -> Option<Block> {
         Some(format!("{who} sent {what}{time} on line {line}, after the next grant"))
     });
     let mut details = examples(lines, *accepted.start() as usize);
-    let unlocked = report.writes.iter().filter(|it| it.hold.is_none()).count() as u64;
+    let unlocked = report.writes.iter().filter(|write| write.hold.is_none()).count() as u64;
     if unlocked > 0 {
         details.push(format!("{} by a process that had not acquired a lock", counted(unlocked, "write")));
     }
@@ -181,7 +205,7 @@ fn stale_writes(report: &Report) -> Option<Block> {
 fn blame(report: &Report) -> Option<Block> {
     let lock = report.lock.as_ref().filter(|_| report.double_holders() > 0)?;
     let blame = match (&lock.verdict, lock.ttl_ns) {
-        (Verdict::Illegal(_), Some(_)) if timing(report).is_none_or(|it| !it.is_lease_placed) => {
+        (Verdict::Illegal(_), Some(_)) if timing(report).is_none_or(|timing| !timing.is_lease_placed) => {
             "the lock service or its client library, unless the lease began before the logged acquire. That of an etcd, \
              ZooKeeper or Consul session runs from its last keepalive."
         }
@@ -189,7 +213,10 @@ fn blame(report: &Report) -> Option<Block> {
         (Verdict::Illegal(_), None) => {
             "the lock service or its client library, unless grants expire (--ttl)."
         }
-        (Verdict::Legal, Some(_)) if timing(report).is_some_and(|it| it.phase.is_some()) => return None,
+        // The inferred cause, which precedes this line, says more than "unknown".
+        (Verdict::Legal, Some(_)) if timing(report).is_some_and(|timing| timing.phase.is_some()) => {
+            return None;
+        }
         (Verdict::Legal, Some(_)) => {
             "unknown. The older holder's lease may have ended while it still worked. The history \
              does not show whether it was paused, slow or careless."
@@ -201,10 +228,10 @@ fn blame(report: &Report) -> Option<Block> {
 
 /// States what the first holder's lease says about a double holder. A log cannot be run again, so this is an inference.
 fn cause(report: &Report) -> Option<Block> {
-    let it = timing(report)?;
-    let apart = span(it.apart_ns.unsigned_abs());
-    let lease = it.lease_ns.map(|ns| exact(rounded(ns))).unwrap_or_default();
-    let text = match it.phase? {
+    let timing = timing(report)?;
+    let apart = span(timing.apart_ns.unsigned_abs());
+    let lease = timing.lease_ns.map(|ns| exact(rounded(ns))).unwrap_or_default();
+    let text = match timing.phase? {
         Phase::AfterLateGrant(left_ns) => {
             let state = match left_ns {
                 ..=0 => format!("{} after its lease had ended", span(left_ns.unsigned_abs())),
@@ -215,7 +242,7 @@ fn cause(report: &Report) -> Option<Block> {
                  lockAtMostFor is shorter."
             )
         }
-        Phase::WithinLease if !it.is_lease_placed => format!(
+        Phase::WithinLease if !timing.is_lease_placed => format!(
             "the second grant came {apart} after the first, whose lease lasts {lease}. If that lease began with the logged \
              grant, the cause is no slow job or pause: the lock was lost or released early, or the two clients did not share it."
         ),
@@ -232,7 +259,8 @@ fn cause(report: &Report) -> Option<Block> {
     Some(Block::line(format!("Inferred cause: {text}")))
 }
 
-/// Rounds away the time between the start of a lease and the line that reports it.
+/// Rounds away the time between the start of a lease and the line that reports it: to whole seconds for a lease of
+/// about 2 s or more, and otherwise to milliseconds.
 fn rounded(lease_ns: i64) -> i64 {
     let unit_ns = if lease_ns > 1_900_000_000 { 1_000_000_000 } else { 1_000_000 };
     lease_ns.saturating_add(unit_ns / 2) / unit_ns * unit_ns
@@ -240,20 +268,21 @@ fn rounded(lease_ns: i64) -> i64 {
 
 /// Renders the command that diagnoses the first double holder, or nothing if there is none.
 pub fn next_step(report: &Report, program: &Program, view: View) -> String {
-    let Some(it) = timing(report).filter(|_| !view.is_short) else { return String::new() };
+    let Some(timing) = timing(report).filter(|_| !view.is_short) else { return String::new() };
+    // In whole milliseconds, and at least one.
     let written = |ns: i64| quantity::Kind::Duration.written((ns / 1_000_000).max(1) * 1_000_000);
-    // Without it, the diagnosis would silently be that of a default lease.
-    let lease = it.lease_ns.map_or("DURATION".to_owned(), |ns| written(rounded(ns)));
-    let renew = if it.is_renewed { " --set renew=on" } else { "" };
-    let work = it.held_ns.map(|ns| format!(" --set work={}", written(ns)));
-    let (library, apart) = (it.library.unwrap_or("NAME"), written(it.apart_ns));
+    // An unknown lease gets a placeholder. Without the flag, the diagnosis would silently be that of a default lease.
+    let lease = timing.lease_ns.map_or("DURATION".to_owned(), |ns| written(rounded(ns)));
+    let renew = if timing.is_renewed { " --set renew=on" } else { "" };
+    let work = timing.held_ns.map(|ns| format!(" --set work={}", written(ns)));
+    let (library, apart) = (timing.library.unwrap_or("NAME"), written(timing.apart_ns));
     let command = format!(
         "{program} review --library {library} --symptom two-holders --apart {apart} --set lease={lease}{renew}{}",
         work.unwrap_or_default()
     );
-    let purpose = match it.lease_ns {
+    let purpose = match timing.lease_ns {
         None => "To find the causes that fit this timing, name your library or provider and its lease in:",
-        Some(_) if it.assumes_utc => {
+        Some(_) if timing.assumes_utc => {
             "To find the causes that fit this timing, name your library or provider below. Correct the lease unless \
              the log's times, which name no zone, are in UTC:"
         }
@@ -262,6 +291,7 @@ pub fn next_step(report: &Report, program: &Program, view: View) -> String {
     wrapped(purpose, view.width, "  ", "    ") + "\n" + &command_lines(&format!("  {command}"), view.width)
 }
 
+/// Counts the records of the input that were used, and those that were ignored for each reason.
 fn records(Report { records, .. }: &Report) -> Block {
     let reasons =
         Vec::from_iter(records.ignored.iter().map(|(reason, count)| format!("{} {reason}", grouped(*count))));
@@ -276,7 +306,10 @@ fn records(Report { records, .. }: &Report) -> Block {
 
 /// Quotes each kind of ignored line that mentions a lock, so that the reader can recognise one that matters.
 fn skipped_lines(report: &Report) -> Option<Block> {
-    let kinds = Some(skipped(report)).filter(|kinds| !kinds.is_empty())?;
+    let kinds = skipped(report);
+    if kinds.is_empty() {
+        return None;
+    }
     let quote = |Skipped { line, quote, count }: &Skipped| match count - 1 {
         0 => format!("line {line}: {quote}"),
         more => format!("line {line} and {} like it: {quote}", grouped(more)),
@@ -306,6 +339,7 @@ fn when(preposition: &str, at: Moment) -> String {
         .unwrap_or_default()
 }
 
+/// States which two clients held a lock at once, for how long, and on which lines of the input.
 fn overlap(holders: &Holders, overlap: &Overlap) -> String {
     let (older, newer) = (&holders.holds[overlap.older], &holders.holds[overlap.newer]);
     let lock = match &older.lock {
@@ -313,6 +347,7 @@ fn overlap(holders: &Holders, overlap: &Overlap) -> String {
         Name::Int(number) => format!("lock {number}"),
         name => name.to_string(),
     };
+    // The overlap ends with the hold that ends first. Unless that was released, it may have lasted longer.
     let is_exact = if older.until < newer.until { older.is_released } else { newer.is_released };
     let length = match overlap.duration_ns {
         Some(ns @ 1..) => {

@@ -1,4 +1,7 @@
-//! Reports the outcome of expectations and requirements.
+//! Reports whether a scenario's results meet its *expectations*, which are in its file, and the *requirements* of
+//! `--require`.
+//!
+//! The problems come first ([`alarms`]), and then a sentence on the overall outcome.
 
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_scenarios::command_line::{self, Program};
@@ -34,10 +37,15 @@ pub(crate) fn judged(
     judgement: Judgement<'_>,
     program: &Program,
 ) -> Vec<Block> {
-    [alarms(scenario, results, judgement, program), Block::lines(sentences(scenario, results, judgement))]
-        .concat()
+    [
+        alarms(scenario, results, judgement, program),
+        Block::lines(outcome_sentences(scenario, results, judgement)),
+    ]
+    .concat()
 }
 
+/// Returns everything that even `--quiet` must show: findings without blame, failed checks, liveness failures, and the
+/// reasons to doubt a result.
 pub(crate) fn alarms(
     scenario: &Scenario,
     results: &Results,
@@ -50,7 +58,7 @@ pub(crate) fn alarms(
         let replay = command_line::replay(program, scenario, row.row, row.first_unexplained?);
         Some(Block::problem(Label::new(text, Signal::Fail), Some(replay)))
     });
-    let failures = judgement.failures.iter().map(|it| failed_check(scenario, it, None, program));
+    let failures = judgement.failures.iter().map(|failure| failed_check(scenario, failure, None, program));
     let mut blocks = Vec::from_iter(unexplained.chain(failures));
 
     let symptom = |rows: &[&RowResult]| {
@@ -61,9 +69,10 @@ pub(crate) fn alarms(
         let text = format!("LIVENESS FAILURE: {symptom} with no fault active: {}.", locks.join(", "));
         blocks.push(Block::line(Label::new(text, Signal::Fail)));
     }
-    let note =
+    // A row whose lease has outgrown its fault is inconclusive, which has a line of its own.
+    let small_fault_note =
         |row: &RowResult| row.small_fault_note().filter(|_| !row.has_outgrown_fault()).map(str::to_owned);
-    let notes = locks_by(results, |rows| rows.iter().find_map(|row| note(row)));
+    let notes = locks_by(results, |rows| rows.iter().find_map(|row| small_fault_note(row)));
     let notes = notes.iter().map(|(note, locks)| format!("NOTE: {note}: {}.", locks.join(", ")));
     let doubts = inconclusive(scenario, results).into_iter().chain(left_out(scenario, results)).chain(notes);
     blocks.extend(doubts.map(|text| Block::line(Label::new(text, Signal::Unknown))));
@@ -81,6 +90,7 @@ pub(crate) fn failed_check(
     let outcome = match (failure.by, failure.is_broken) {
         (ExpectationSource::File, true) => "NOT AS EXPECTED",
         (ExpectationSource::Requirement, true) => "NOT AS REQUIRED",
+        // The check is undecided: either a limit on a rate, or one on an outage that is only a lower bound.
         _ if expected.ends_with('%') => "INCONCLUSIVE (too few seeds)",
         _ => "INCONCLUSIVE (a run ended during an outage)",
     };
@@ -94,12 +104,16 @@ pub(crate) fn failed_check(
 }
 
 /// Yields the reasons why requirements that hold may not mean that the design is safe.
-fn gaps(scenario: &Scenario, results: &Results) -> impl Iterator<Item = &'static str> {
+fn unchecked_risks(scenario: &Scenario, results: &Results) -> impl Iterator<Item = &'static str> {
     let fails =
         |verdict: fn(&RowResult) -> Verdict| results.rows.iter().any(|row| verdict(row) == Verdict::Fail);
+    // A lease that held in a simulation has only met too short a pause. A note on a small fault already says so.
     let has_intact_lease = scenario.measurement().is_none()
         && !fails(RowResult::exclusion)
-        && results.rows.iter().any(|it| has_lease(it.row.lock) && it.small_fault_note().is_none());
+        && results
+            .rows
+            .iter()
+            .any(|result| has_lease(result.row.lock) && result.small_fault_note().is_none());
     let all = [
         (
             fails(RowResult::data),
@@ -116,7 +130,7 @@ fn gaps(scenario: &Scenario, results: &Results) -> impl Iterator<Item = &'static
 }
 
 /// Returns the sentences that state the overall outcome.
-fn sentences(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -> Vec<String> {
+fn outcome_sentences(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -> Vec<String> {
     let Judgement { judged, required, failures } = judgement;
     let fails = |by| failures.iter().any(|failure| failure.by == by);
     let is_explained = results.rows.iter().all(|row| row.first_unexplained.is_none());
@@ -127,29 +141,28 @@ fn sentences(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -
     if !required.is_empty() && !fails(ExpectationSource::Requirement) && is_conclusive {
         let all: Vec<String> = required.iter().map(ToString::to_string).collect();
         lines.push(format!("All that was required holds: {}.", all.join(", ")));
-        lines.extend(gaps(scenario, results).map(str::to_owned));
+        lines.extend(unchecked_risks(scenario, results).map(str::to_owned));
     }
     let has_anomaly =
         results.rows.iter().any(|row| [row.exclusion(), row.data(), row.liveness()].contains(&Verdict::Fail));
     let has_alarm = fails(ExpectationSource::Requirement) || !is_explained || !is_conclusive;
-    lines.push(
-        match judged {
-            false if results.interrupted => INTERRUPTED,
-            _ if scenario.measurement().is_some() && required.is_empty() => {
-                "Nothing was required. To fail on anomalies, add --require lost_debits=0."
-            }
-            _ if scenario.measurement().is_some() => return lines,
-            _ if scenario.expectations.is_empty() && is_stuck => return lines,
-            _ if scenario.expectations.is_empty() => {
-                "The scenario has no expectations, so there was nothing to judge."
-            }
-            false => "Expectations not judged: they are written for the file's own parameters and seeds.",
-            true if fails(ExpectationSource::File) => return lines,
-            true if has_alarm => "Otherwise, no expectation in the scenario file is violated.",
-            true if has_anomaly => "The failures above are expected: the results match the scenario file.",
-            true => "The results match the expectations in the scenario file.",
+    let is_measured = scenario.measurement().is_some();
+    let has_expectations = !scenario.expectations.is_empty();
+    // `None` where the alarms or the lines above already state the outcome.
+    let closing = match judged {
+        false if results.interrupted => Some(INTERRUPTED),
+        _ if is_measured && required.is_empty() => {
+            Some("Nothing was required. To fail on anomalies, add --require lost_debits=0.")
         }
-        .to_owned(),
-    );
+        _ if is_measured => None,
+        _ if !has_expectations && is_stuck => None,
+        _ if !has_expectations => Some("The scenario has no expectations, so there was nothing to judge."),
+        false => Some("Expectations not judged: they are written for the file's own parameters and seeds."),
+        true if fails(ExpectationSource::File) => None,
+        true if has_alarm => Some("Otherwise, no expectation in the scenario file is violated."),
+        true if has_anomaly => Some("The failures above are expected: the results match the scenario file."),
+        true => Some("The results match the expectations in the scenario file."),
+    };
+    lines.extend(closing.map(str::to_owned));
     lines
 }

@@ -1,4 +1,4 @@
-//! The parts of the one-screen summary.
+//! The sections that open every tabular summary of a scenario, and the suggested commands that close the short one.
 
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::verdict::Verdicts;
@@ -13,11 +13,13 @@ use crate::injected::injected;
 use crate::measured::adapter_errors;
 use crate::numbers::with_units;
 
-/// If the tables of all workloads would have more lines for locks than this, only the first workload gets a table.
+/// If the tables of all workloads would have more lines for locks than this, only the first workload gets a table, and
+/// each other one a sentence. That keeps the overview within one screen.
 const TABLE_LINES_MAX: usize = 10;
 
+/// Returns a line for each text, in which no number is wrapped away from its unit.
 pub(crate) fn lines(texts: impl IntoIterator<Item = String>) -> Vec<Block> {
-    Block::lines(texts.into_iter().map(|it| with_units(&it)))
+    Block::lines(texts.into_iter().map(|text| with_units(&text)))
 }
 
 /// Returns the sections that every form of the summary starts with: what was injected, the tables, the conclusions and
@@ -29,18 +31,24 @@ pub(super) fn sections(scenario: &Scenario, results: &Results, view: View<'_>) -
     let verdicts = Verdicts::of(scenario, results);
     let grids = Vec::from_iter(tabled.iter().map(|workload| grid(results, &verdicts, workload)));
     let legend = Block::Note(legend(results, tabled, &grids));
-    let tables = Vec::from_iter(grids.into_iter().map(|it| [Block::Grid(it)])).join(&Block::Gap);
+    let tables = Vec::from_iter(grids.into_iter().map(|grid| [Block::Grid(grid)])).join(&Block::Gap);
 
     let mut findings: Vec<String> =
-        tabled.iter().flat_map(|it| conclusion::takeaways(&verdicts.of_workload(it))).collect();
+        tabled.iter().flat_map(|workload| conclusion::takeaways(&verdicts.of_workload(workload))).collect();
+    // Consecutive workloads can lead to the same sentence.
     findings.dedup();
-    findings.extend(others.iter().map(|it| conclusion::workload_in_brief(it, &verdicts.of_workload(it))));
+    findings.extend(
+        others
+            .iter()
+            .map(|workload| conclusion::workload_in_brief(workload, &verdicts.of_workload(workload))),
+    );
     findings.extend(conclusion::warnings(results, &verdicts));
     findings.extend(costs(scenario, results));
 
     let measurement = scenario.measurement();
     let title = Block::Title(with_units(&format!("{}: {}", scenario.name, scenario.title())));
-    let setup = measurement.iter().flat_map(|it| it.notes.clone()).chain(injected(scenario, results));
+    let setup =
+        measurement.iter().flat_map(|measured| measured.notes.clone()).chain(injected(scenario, results));
     let clean_notes = conclusion::clean_notes(scenario, results, &verdicts, view.program);
     vec![
         [vec![title], lines(setup)].concat(),
@@ -48,8 +56,8 @@ pub(super) fn sections(scenario: &Scenario, results: &Results, view: View<'_>) -
         lines(findings),
         Block::lines(measurement.into_iter().flat_map(adapter_errors)),
         clean_notes.into_iter().flat_map(CleanNote::blocks).collect(),
-        lines(measurement.and_then(|it| it.advice.clone())),
-        measurement.map(|it| prediction::table(&it.comparisons)).unwrap_or_default(),
+        lines(measurement.and_then(|measured| measured.advice.clone())),
+        measurement.map(|measured| prediction::table(&measured.comparisons)).unwrap_or_default(),
     ]
 }
 
@@ -65,7 +73,9 @@ pub(super) fn next_steps(scenario: &Scenario, results: &Results, program: &Progr
     let Some((row, seed)) = super::examples(results).first().copied().or(any_run) else { return Vec::new() };
     let replay = Block::Command(command_line::short_replay(program, scenario, row.row, seed));
     match scenario.measurement() {
-        Some(it) if it.saved_in.is_some() => vec![Block::line("Step through a recorded run:"), replay],
+        Some(measured) if measured.saved_in.is_some() => {
+            vec![Block::line("Step through a recorded run:"), replay]
+        }
         Some(_) => Block::lines([
             "A seed does not reproduce a real run. To keep the runs, add --save DIR or --report FILE.html.",
         ]),

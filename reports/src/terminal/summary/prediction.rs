@@ -1,4 +1,4 @@
-//! Renders measured rates beside the simulated ones.
+//! The table that compares the rates of anomalies on real servers with those that the model predicts.
 
 use fencepost_scenarios::internal::label_of_fence;
 use fencepost_scenarios::measurement::{Comparison, Rate};
@@ -6,18 +6,21 @@ use fencepost_scenarios::measurement::{Comparison, Rate};
 use crate::document::{Block, Column, Grid};
 use crate::signal::{Label, Signal};
 
+/// The positions of a row's two comparisons, which are adjacent in the list of all.
+const DOUBLE_HOLDERS: usize = 0;
+const WRONG_DEBITS: usize = 1;
+
 /// Renders one line per row, or nothing if there is no model.
 pub(super) fn table(comparisons: &[Comparison]) -> Vec<Block> {
     let Some(first) = comparisons.first() else { return Vec::new() };
     let percent = |rate: Rate| format!("{:.0}%", 100.0 * rate.hits as f64 / rate.runs as f64);
-    // Each row has one comparison of its double holders, and then one of its data.
     let rows = || comparisons.chunks_exact(2);
     let columns = |index: usize| {
-        let real = |rate: Rate| format!("{}/{} {:>4}", rate.hits, rate.runs, percent(rate));
-        let real = Column::new("real", rows().map(|row| real(row[index].real)));
+        let hits = |rate: Rate| format!("{}/{} {:>4}", rate.hits, rate.runs, percent(rate));
+        let real = Column::new("real", rows().map(|row| hits(row[index].real)));
         vec![real, Column::new("model", rows().map(|row| percent(row[index].model)))]
     };
-    let flag = |row: &[Comparison]| match row.iter().all(|it| it.agrees) {
+    let flag = |row: &[Comparison]| match row.iter().all(|comparison| comparison.agrees) {
         true => Label::default(),
         false => Label::new("DIFFERS", Signal::Warn),
     };
@@ -27,10 +30,10 @@ pub(super) fn table(comparisons: &[Comparison]) -> Vec<Block> {
             "workload, fence",
             rows().map(|row| format!("{}, {}", row[0].workload, label_of_fence(row[0].fence))),
         ),
-        groups: vec![("double holders", columns(0)), ("wrong debits", columns(1))],
+        groups: vec![("double holders", columns(DOUBLE_HOLDERS)), ("wrong debits", columns(WRONG_DEBITS))],
         remarks: Column::new("", rows().map(flag)),
     };
-    let verdict = match comparisons.iter().all(|it| it.agrees) {
+    let verdict = match comparisons.iter().all(|comparison| comparison.agrees) {
         true => "All 95\u{a0}% intervals overlap.",
         false => {
             "DIFFERS: the 95\u{a0}% intervals do not overlap; docs/validation.md lists the known causes."
@@ -61,7 +64,7 @@ mod tests {
         }
         let row = |comparisons: &[Comparison]| {
             let text = render(&table(comparisons), 80, false);
-            let row = text.lines().find(|it| it.contains("ledger, off")).unwrap();
+            let row = text.lines().find(|line| line.contains("ledger, off")).unwrap();
             Vec::from_iter(row.split_whitespace()).join(" ")
         };
         assert_eq!(row(&comparisons), "ledger, off 9/10 90% 80% 2/10 20% 30%");

@@ -1,4 +1,4 @@
-//! Renders a scenario's description, parameters and faults.
+//! The part of the verbose summary that says what was run: a scenario's description, parameters and faults.
 
 use fencepost_scenarios::fault::strike::can_strike;
 use fencepost_scenarios::fault::telling::in_words;
@@ -10,6 +10,7 @@ use crate::document::Block;
 use crate::grouping::group;
 use crate::numbers::{grouped, with_units};
 
+/// Returns the scenario's description, with a gap between its paragraphs.
 pub(super) fn story(scenario: &Scenario) -> Vec<Block> {
     let paragraph = |text| [Block::Gap, Block::text(with_units(text))];
     scenario.story().trim().split("\n\n").flat_map(paragraph).skip(1).collect()
@@ -19,57 +20,59 @@ pub(super) fn story(scenario: &Scenario) -> Vec<Block> {
 pub(super) fn setups(scenario: &Scenario, results: &Results) -> Vec<Vec<Block>> {
     let setup_of = |lock| (scenario.parameters_of(lock), scenario.faults_of(lock));
     let setups = group(results.rows.iter().map(|row| (setup_of(row.row.lock), row)));
-    let describe = |((parameters, templates), rows): &((&Parameters, &[Template]), Vec<&RowResult>)| {
-        let mut locks: Vec<&str> = rows.iter().map(|row| row.row.lock.name).collect();
+    let mut sections = Vec::new();
+    for ((parameters, templates), rows) in &setups {
+        let mut locks: Vec<&str> = rows.iter().map(|result| result.row.lock.name).collect();
         locks.dedup();
-        let heading = (setups.len() > 1).then(|| locks.join(", ") + ":");
-        Block::lines(heading.into_iter().chain([numbers(parameters)]).chain(faults(templates, rows)))
-    };
-    setups.iter().map(describe).collect()
+        let mut lines = Vec::from_iter((setups.len() > 1).then(|| locks.join(", ") + ":"));
+        lines.push(parameter_line(parameters));
+        lines.extend(fault_lines(templates, rows));
+        sections.push(Block::lines(lines));
+    }
+    sections
 }
 
 /// Lists the parameters needed to interpret the table.
-fn numbers(parameters: &Parameters) -> String {
+fn parameter_line(parameters: &Parameters) -> String {
+    let usual = ["clients", "jobs", "lease", "work"].iter().filter_map(|name| parameters.get(name));
     // The rarely used parameters are shown only if they are set.
-    let is_given = |it: &&Parameter| it.origin != Origin::Default;
-    let seldom = ["tick_every", "schedule", "lock_at_least", "clock_offset"];
-    let given = seldom.iter().filter_map(|name| parameters.get(name)).filter(is_given);
-    let own = parameters.iter().filter(|it| it.known().is_none());
-    let shown = ["clients", "jobs", "lease", "work"].iter().filter_map(|name| parameters.get(name));
-    let parts =
-        shown.chain(given).chain(own).map(|it| format!("{} {}", it.name.replace('_', "\u{a0}"), it.written));
-    // Keep each name on the same line as its value.
-    let parts: Vec<String> = parts.map(|part| part.replace(' ', "\u{a0}")).collect();
-    parts.join(" · ")
+    let rare_names = ["tick_every", "schedule", "lock_at_least", "clock_offset"];
+    let rare = rare_names.iter().filter_map(|name| parameters.get(name));
+    let rare = rare.filter(|parameter| parameter.origin != Origin::Default);
+    let scenario_specific = parameters.iter().filter(|parameter| parameter.known().is_none());
+    // Non-breaking spaces keep each name on the same line as its value.
+    let describe = |parameter: &Parameter| {
+        format!("{} {}", parameter.name.replace('_', "\u{a0}"), parameter.written).replace(' ', "\u{a0}")
+    };
+    Vec::from_iter(usual.chain(rare).chain(scenario_specific).map(describe)).join(" · ")
 }
 
-/// Lists each fault with the number of runs in which it fired.
-fn faults(faults: &[Template], all: &[&RowResult]) -> Vec<String> {
+/// Lists each fault with the number of runs in which it fired. Faults that differ only in their time share a line.
+fn fault_lines(faults: &[Template], rows: &[&RowResult]) -> Vec<String> {
     let mut lines = Vec::new();
     for (index, fault) in faults.iter().enumerate() {
         if faults[..index].iter().any(|earlier| is_again(earlier, fault)) {
             continue;
         }
-        let again = (index..faults.len()).filter(|&later| is_again(fault, &faults[later]));
-        let indices: Vec<usize> = [index].into_iter().chain(again).collect();
-        let rows: Vec<&RowResult> =
-            all.iter().copied().filter(|row| row.faults.get(index).is_some_and(|it| it.applies)).collect();
-        let runs: u64 = rows.iter().map(|row| row.seeds).sum();
-        let fired = |index: &usize| -> u64 { rows.iter().map(|row| row.faults[*index].runs).sum() };
+        let later_repeats = (index..faults.len()).filter(|&later| is_again(fault, &faults[later]));
+        let repetitions: Vec<usize> = [index].into_iter().chain(later_repeats).collect();
+        let applies_to = |row: &&RowResult| row.faults.get(index).is_some_and(|tally| tally.applies);
+        let affected: Vec<&RowResult> = rows.iter().copied().filter(applies_to).collect();
+        let runs: u64 = affected.iter().map(|row| row.seeds).sum();
+        let runs_fired = |index: &usize| -> u64 { affected.iter().map(|row| row.faults[*index].runs).sum() };
         // For a repeated fault, report the repetition that fired least often.
-        let fired = indices.iter().map(fired).min().unwrap_or(0);
-        let how_often = match fired {
+        let how_often = match repetitions.iter().map(runs_fired).min().unwrap_or(0) {
             0 => format!("fired in none of {} runs", grouped(runs)),
             all if all == runs => format!("fired in each of {} runs", grouped(runs)),
             some => format!("fired in {} of {} runs", grouped(some), grouped(runs)),
         };
-        let other = all.iter().find_map(|row| can_strike(fault, row.row).err());
-        let other = other.map(|why| format!(" ({why})")).unwrap_or_default();
-        let again = match indices.len() - 1 {
+        let why_inapplicable = rows.iter().find_map(|result| can_strike(fault, result.row).err());
+        let exception = why_inapplicable.map(|why| format!(" ({why})")).unwrap_or_default();
+        let repeated = match repetitions.len() - 1 {
             0 => String::new(),
             times => format!(", repeated {times} more times"),
         };
-        lines.push(format!("fault: {}{again}: {how_often}{other}", in_words(fault)));
+        lines.push(format!("fault: {}{repeated}: {how_often}{exception}", in_words(fault)));
     }
     lines
 }

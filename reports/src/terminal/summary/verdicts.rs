@@ -1,4 +1,8 @@
-//! The verbose verdict on each lock: ratings, violations and blame.
+//! The section on each lock in `scenario --verbose`: its ratings, its costs, the guarantees that it violated, and the
+//! blame.
+//!
+//! Each `…_line` function takes the rows of one lock, and returns `None` if it has nothing to report. An *efficiency
+//! lock* only saves duplicate work, whereas a *correctness lock* protects data.
 
 use std::collections::BTreeSet;
 
@@ -20,6 +24,7 @@ use crate::numbers::{grouped, interval, long_time, share};
 use crate::signal::{Label, Signal};
 use crate::terminal::progress;
 
+/// Returns a section for each lock, after the caveat that applies to them all.
 pub(super) fn verdicts(scenario: &Scenario, results: &Results, verdicts: &Verdicts<'_>) -> Vec<Block> {
     let lead = Block::led("Verdict,", "for this scenario and these seeds (a clean result is not a proof)");
     let locks = by_lock(results)
@@ -57,13 +62,12 @@ pub(super) fn scenario_metric(scenario: &Scenario, rows: &[&RowResult]) -> Optio
 /// Returns the mean time for which the lock was unusable, if the scenario expects some.
 fn waiting_line(scenario: &Scenario, rows: &[&RowResult]) -> Option<String> {
     let row = rows.first()?;
-    let count =
-        scenario.expectations_of(row.row).flat_map(|it| &it.checks).find_map(|check| match check {
-            Check::Count(count @ (Count::StuckMs | Count::BlockedMs), bound) if !bound.holds(0) => {
-                Some(*count)
-            }
-            _ => None,
-        })?;
+    let mut checks = scenario.expectations_of(row.row).flat_map(|expectation| &expectation.checks);
+    // A bound that zero does not satisfy is one that expects a wait.
+    let count = checks.find_map(|check| match check {
+        Check::Count(count @ (Count::StuckMs | Count::BlockedMs), bound) if !bound.holds(0) => Some(*count),
+        _ => None,
+    })?;
     let mean_ms = row.tally(count).total.checked_div(row.seeds).filter(|ms| *ms > 0)?;
     let what = if count == Count::StuckMs { "an unused lock" } else { "a paused holder" };
     Some(format!("clients waited {} per run for {what}", long_time(mean_ms.saturating_mul(1_000_000))))
@@ -73,9 +77,9 @@ fn waiting_line(scenario: &Scenario, rows: &[&RowResult]) -> Option<String> {
 /// confidence.
 fn exclusion_line(rows: &[&RowResult]) -> Option<Block> {
     let line = |signal, text| Some(Block::result("double holders", signal, text, Vec::new()));
-    let with = |row: &RowResult| row.tally(Count::DoubleHolders).seeds;
-    let worst = rows.iter().rev().max_by_key(|row| with(row))?;
-    let (count, seeds) = (with(worst), worst.seeds);
+    let failing_seeds = |row: &RowResult| row.tally(Count::DoubleHolders).seeds;
+    let worst = rows.iter().rev().max_by_key(|row| failing_seeds(row))?;
+    let (count, seeds) = (failing_seeds(worst), worst.seeds);
     let rate = interval(count, seeds);
     if worst.exclusion() == Verdict::Unknown {
         let why = match worst.grants {
@@ -97,12 +101,12 @@ fn exclusion_line(rows: &[&RowResult]) -> Option<Block> {
     line(Signal::Fail, format!(": in {} of {} seeds ({rate}); {acted}", grouped(count), grouped(seeds)))
 }
 
-/// Rates the lock for efficiency as the matrix does, on a row where duplicates are harmless. Every run is aimed at
-/// the fault, so duplicates are counted per fault.
+/// Rates the lock for efficiency as the matrix does, on a row whose idempotency keys make duplicates harmless. Every
+/// run is aimed at the fault, so duplicates are counted per fault.
 fn efficiency_line(rows: &[&RowResult]) -> Option<Block> {
     let row = rows.iter().find(|row| row.row.fence.promise().keys && row.jobs > 0)?;
     let duplicates = row.tally(Count::DuplicateRuns).total;
-    let again = match row.duplicates_per_fault() {
+    let duplication = match row.duplicates_per_fault() {
         Some(0.0) => "no duplicate jobs".to_owned(),
         Some(each) => format!("{each:.1} duplicate jobs per fault"),
         None => format!("{} of the jobs were duplicated", share(duplicates, row.jobs)),
@@ -118,7 +122,7 @@ fn efficiency_line(rows: &[&RowResult]) -> Option<Block> {
         }
         Verdict::Pass => ("held here", Signal::Pass, String::new()),
     };
-    let reason = format!(": {again} (budget: {DUPLICATES} in 10,000 jobs){rest}");
+    let reason = format!(": {duplication} (budget: {DUPLICATES} in 10,000 jobs){rest}");
     Some(Block::Line(
         vec!["as an efficiency lock: ".into(), Label::new(verdict, signal), reason.into()],
         Vec::new(),
@@ -127,7 +131,11 @@ fn efficiency_line(rows: &[&RowResult]) -> Option<Block> {
 
 /// Reports the lock's overhead for batch workloads. In other workloads, waiting for the lock is intended.
 fn cost_line(rows: &[&RowResult]) -> Option<String> {
-    let has_overhead = |row: &&&RowResult| row.row.workload.pace == Pace::FromAList && row.lock_ns[0] > 0;
+    let has_overhead = |result: &&&RowResult| {
+        let [acquiring_ns, _] = result.lock_ns;
+        result.row.workload.pace == Pace::FromAList && acquiring_ns > 0
+    };
+    // The row with idempotency keys is preferred, as in `efficiency_line`.
     let row = rows.iter().filter(has_overhead).max_by_key(|row| row.row.fence == FenceMode::Idempotency)?;
     let seconds = |ns: u64| format!("{:.1}\u{a0}s", ns as f64 / 1e9);
     let [acquiring_ns, releasing_ns] = row.lock_ns;
@@ -146,7 +154,9 @@ fn cost_line(rows: &[&RowResult]) -> Option<String> {
 /// Reports the acquire attempts per grant, if the scenario has an expectation on them.
 fn attempts_line(scenario: &Scenario, rows: &[&RowResult]) -> Option<String> {
     let counts_attempts = |check: &Check| matches!(check, Check::Count(Count::AcquireAttempts, _));
-    scenario.expectations.iter().flat_map(|it| &it.checks).find(|check| counts_attempts(check))?;
+    if !scenario.expectations.iter().flat_map(|expectation| &expectation.checks).any(counts_attempts) {
+        return None;
+    }
     let attempts = |row: &RowResult| row.tally(Count::AcquireAttempts).total;
     let row = rows.iter().filter(|row| row.grants > 0).max_by_key(|row| attempts(row))?;
     let (attempts, grants) = (attempts(row), row.grants);
@@ -160,14 +170,16 @@ fn attempts_line(scenario: &Scenario, rows: &[&RowResult]) -> Option<String> {
 
 /// Rates the lock for correctness under each fence, using the worst workload.
 fn correctness_line(rows: &[&RowResult], verdicts: &Verdicts<'_>) -> Block {
-    let fences = group(rows.iter().map(|row| (row.row.fence, verdicts.basis(row.row))));
-    let mut worst = Vec::from_iter(fences.into_iter().filter_map(|(fence, bases)| {
-        Some((bases.into_iter().min_by_key(|it| (it.claim(), label(*it).signal))?, fence_label(fence)))
-    }));
-    worst.sort_by_key(|(basis, _)| basis.claim());
-    let groups = group(worst.into_iter().map(|(basis, fence)| (label(basis), fence)));
+    let mut worst_by_fence = Vec::new();
+    for (fence, bases) in group(rows.iter().map(|result| (result.row.fence, verdicts.basis(result.row)))) {
+        // Claims and signals are ordered from the worst to the best.
+        let worst = bases.into_iter().min_by_key(|basis| (basis.claim(), label(*basis).signal));
+        worst_by_fence.extend(worst.map(|basis| (basis, fence_label(fence))));
+    }
+    worst_by_fence.sort_by_key(|(basis, _)| basis.claim());
+    let fences_by_rating = group(worst_by_fence.into_iter().map(|(basis, fence)| (label(basis), fence)));
     let mut parts = Vec::new();
-    for (Label { text, signal }, fences) in groups {
+    for (Label { text, signal }, fences) in fences_by_rating {
         let before = if parts.is_empty() { "as a correctness lock: " } else { "; " };
         let after = format!(" with fence {}", fences.join(", "));
         parts.extend([before.into(), Label::new(text.to_lowercase(), signal), after.into()]);
@@ -189,6 +201,7 @@ fn contract_line(rows: &[&RowResult]) -> Option<Block> {
     })
 }
 
+/// Names the blamed parties, with the reasons and the assumptions that the faults violated.
 fn blame_line(rows: &[&RowResult]) -> Option<String> {
     let parties: Vec<&str> = blamed(rows).into_iter().map(party_name).collect();
     if parties.is_empty() {
@@ -196,8 +209,10 @@ fn blame_line(rows: &[&RowResult]) -> Option<String> {
     }
     let reasons: BTreeSet<&str> = rows.iter().flat_map(|row| &row.reasons).copied().collect();
     let reasons: Vec<&str> = reasons.into_iter().collect();
-    let broken = Assumption::ALL.iter().filter(|it| rows.iter().any(|row| row.assumptions.contains(**it)));
-    let broken: Vec<&str> = broken.map(|it| it.phrase()).collect();
+    let is_violated =
+        |assumption: &&Assumption| rows.iter().any(|row| row.assumptions.contains(**assumption));
+    let broken: Vec<&str> =
+        Assumption::ALL.iter().filter(is_violated).map(|assumption| assumption.phrase()).collect();
     let broken = match broken.is_empty() {
         true => String::new(),
         false => format!("; violated assumptions: {}", broken.join(", ")),

@@ -1,4 +1,5 @@
-//! The per-lock summary of a parameter sweep.
+//! The table of a sweep over one parameter that has too many rows for a curve each. It sums up all fences and workloads
+//! of a lock in one line for each value.
 
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::expectation::Count;
@@ -65,8 +66,9 @@ fn stalled_share(rows: &[&RowResult]) -> Option<String> {
 fn line(name: &str, rows: &[&RowResult], verdicts: &Verdicts<'_>, workloads: &[&WorkloadInfo]) -> Vec<Label> {
     let mut cells = vec![name.into(), holders(rows).into()];
     for workload in workloads {
-        let lock = verdicts.of_workload(workload).into_iter().find(|it| it.lock == rows[0].row.lock);
-        cells.push(lock.map_or("-".into(), |it| weakest_fence(&it)));
+        let lock =
+            verdicts.of_workload(workload).into_iter().find(|verdict| verdict.lock == rows[0].row.lock);
+        cells.push(lock.map_or("-".into(), |verdict| weakest_fence(&verdict)));
     }
     cells.extend([blame(rows), stalled_share(rows).unwrap_or("-".to_owned())].map(Label::from));
     cells
@@ -75,9 +77,9 @@ fn line(name: &str, rows: &[&RowResult], verdicts: &Verdicts<'_>, workloads: &[&
 /// Formats the rate of double holders in the worst row. Rows share their seeds, so summing them would overstate the
 /// confidence.
 fn holders(rows: &[&RowResult]) -> String {
-    let with = |row: &RowResult| row.tally(Count::DoubleHolders).seeds;
-    match rows.iter().max_by_key(|row| with(row)) {
-        Some(worst) if worst.exclusion() != Verdict::Unknown => interval(with(worst), worst.seeds),
+    let failing_seeds = |row: &RowResult| row.tally(Count::DoubleHolders).seeds;
+    match rows.iter().max_by_key(|row| failing_seeds(row)) {
+        Some(worst) if worst.exclusion() != Verdict::Unknown => interval(failing_seeds(worst), worst.seeds),
         _ => "unknown".to_owned(),
     }
 }
@@ -85,11 +87,13 @@ fn holders(rows: &[&RowResult]) -> String {
 /// Names the weakest fence that kept the data correct by more than chance, or else the outcome with the strongest
 /// fence tried.
 fn weakest_fence(lock: &LockVerdict<'_>) -> Label {
-    let claims = Vec::from_iter(lock.rows.iter().map(|it| lock.basis(it.row.fence).claim()));
+    let claims = Vec::from_iter(lock.rows.iter().map(|result| lock.basis(result.row.fence).claim()));
     let strongest = lock.rows[claims.len() - 1].row;
     match (lock.fences.first(), claims[claims.len() - 1]) {
         // Without a failure, the runs do not show which fence the lock needs.
-        _ if claims.iter().all(|it| *it >= Claim::NoneSeen) => Label::new("no loss here", Signal::Unknown),
+        _ if claims.iter().all(|claim| *claim >= Claim::NoneSeen) => {
+            Label::new("no loss here", Signal::Unknown)
+        }
         (Some(fence), _) => Label::new(fence_label(*fence), Signal::Pass),
         (None, Claim::Fails) if strongest.workload.fences().last() == Some(strongest.fence) => {
             Label::new("all failed", Signal::Fail)

@@ -1,4 +1,4 @@
-//! The CSV form of a sweep.
+//! Writes the results of a parameter sweep (`scenario --vary`) as CSV.
 
 use fencepost_scenarios::expectation::{Count, Measure};
 use fencepost_scenarios::vary::Vary;
@@ -11,7 +11,7 @@ pub(super) fn csv<'a>(
     points: impl Iterator<Item = (Vec<String>, &'a Results, Verdicts<'a>)>,
 ) -> Result<String, csv::Error> {
     let mut writer = csv::Writer::from_writer(Vec::new());
-    writer.write_record(axes.iter().map(|it| &it.key).chain(&columns()))?;
+    writer.write_record(axes.iter().map(|axis| &axis.key).chain(&columns()))?;
     for (values, results, verdicts) in points {
         for row in &results.rows {
             writer.write_record(values.iter().chain(&fields(row, verdicts.basis(row.row))))?;
@@ -21,6 +21,7 @@ pub(super) fn csv<'a>(
     Ok(String::from_utf8(bytes).expect("all fields are text"))
 }
 
+/// Returns the names of the columns that follow those of the axes.
 fn columns() -> Vec<String> {
     let mut header: Vec<String> =
         ["lock", "fence", "workload", "seeds", "exclusion", "data", "liveness", "fault_struck"]
@@ -35,13 +36,15 @@ fn columns() -> Vec<String> {
             format!("{name}_high"),
         ]);
     }
-    header.extend(Measure::ALL.iter().map(|it| it.name().to_owned()));
+    header.extend(Measure::ALL.iter().map(|measure| measure.name().to_owned()));
     header.extend(["outage_is_lower_bound", "claim", "basis"].map(str::to_owned));
     header
 }
 
+/// Returns a row's values, in the order of [`columns`].
 fn fields(row: &RowResult, basis: Basis) -> Vec<String> {
-    let fired = row.faults.iter().filter(|it| it.applies).map(|it| it.runs).min();
+    // The number of runs in which the least frequent fault fired.
+    let fired = row.faults.iter().filter(|fault| fault.applies).map(|fault| fault.runs).min();
     let mut fields = vec![
         row.row.lock.name.to_owned(),
         fence_name(row.row.fence).to_owned(),
@@ -53,13 +56,15 @@ fn fields(row: &RowResult, basis: Basis) -> Vec<String> {
         fired.map(|runs| runs.to_string()).unwrap_or_default(),
     ];
     for count in Count::ALL {
-        let (tally, [low, high]) = (row.tally(*count), row.interval(*count).into());
-        let (low, high): (f64, f64) = (low, high);
+        let tally = row.tally(*count);
+        let [low, high]: [f64; 2] = row.interval(*count).into();
         fields.extend([tally.total.to_string(), tally.seeds.to_string(), low.to_string(), high.to_string()]);
     }
-    let readings = || Measure::ALL.iter().map(|it| row.measure(*it));
-    fields.extend(readings().map(|reading| reading.map(|it| it.value.to_string()).unwrap_or_default()));
-    fields.push(readings().flatten().any(|it| it.is_lower_bound).to_string());
+    let readings = || Measure::ALL.iter().map(|measure| row.measure(*measure));
+    fields.extend(
+        readings().map(|reading| reading.map(|reading| reading.value.to_string()).unwrap_or_default()),
+    );
+    fields.push(readings().flatten().any(|reading| reading.is_lower_bound).to_string());
     fields.extend([basis.claim().name(), basis.name()].map(str::to_owned));
     fields
 }

@@ -1,8 +1,14 @@
 //! The content of a design review, shared by the terminal, Markdown and HTML views.
+//!
+//! A review simulates a *design* (a lock with a team's settings, storage and fence) under a fixed set of faults, and
+//! searches for a fix if it fails. An `Assessment` holds the results for one design, and a [`Review`] those for the
+//! original and for each changed design that was tried (a *candidate*). The modules here put them into words.
 
 pub(crate) mod answer;
 pub(crate) mod caveats;
 pub(crate) mod changes;
+mod choice;
+mod defects;
 pub(crate) mod document;
 mod faults;
 pub(crate) mod findings;
@@ -49,13 +55,15 @@ impl<'a> Summary<'a> {
         for (number, review) in (1..).zip(self.reviews) {
             // Two designs can have the same lock.
             let prefix = if self.reviews.len() > 1 { format!("{number}-") } else { String::new() };
-            let found = review.original.counterexamples().map(|(name, it)| (name, it.scenario.clone()));
-            let outage = review.original.scripted_outage().filter(|it| !it.scenario.is_builtin());
-            let found = found
-                .chain(outage.map(|it| replayable_file("outage", &it.scenario, it.row, it.example.seed)));
-            let design = (design_file(review), review.best().design.text());
-            files
-                .extend([design].into_iter().chain(found).map(|(name, text)| (prefix.clone() + &name, text)));
+            let mut own = vec![(design_file(review), review.best().design.text())];
+            own.extend(
+                review.original.counterexamples().map(|(name, example)| (name, example.scenario.clone())),
+            );
+            // A built-in scenario can be replayed by its name, so it needs no file.
+            if let Some(run) = review.original.scripted_outage().filter(|run| !run.scenario.is_builtin()) {
+                own.push(replayable_file("outage", &run.scenario, run.row, run.example.seed));
+            }
+            files.extend(own.into_iter().map(|(name, text)| (prefix.clone() + &name, text)));
         }
         files
     }
@@ -64,9 +72,10 @@ impl<'a> Summary<'a> {
 /// Names a design, and what it protects.
 pub(crate) fn title(review: &Review) -> String {
     let (design, row) = (&review.original.design, review.original.design.row());
-    let file = design.file().map(|it| format!("{it}: ")).unwrap_or_default();
+    let file = design.file().map(|path| format!("{path}: ")).unwrap_or_default();
+    // The first workload is the default, which goes without saying.
     let workload = (*row.workload != WORKLOADS[0]).then(|| format!(" ({} workload)", row.workload.name));
-    let storage = design.storage().map(|it| format!(", protecting data in {}", it.title()));
+    let storage = design.storage().map(|storage| format!(", protecting data in {}", storage.title()));
     let lock = if design.has_lock() { row.lock.name } else { "a design without a lock" };
     format!("{file}{lock}{}{}", workload.unwrap_or_default(), storage.unwrap_or_default())
 }
@@ -93,7 +102,7 @@ pub fn advice(failure: &Failure) -> Vec<Change> {
 }
 
 fn names<'r>(reviews: impl IntoIterator<Item = &'r Review>) -> String {
-    listed(reviews.into_iter().map(|it| it.original.design.name()))
+    listed(reviews.into_iter().map(|review| review.original.design.name()))
 }
 
 fn listed(items: impl IntoIterator<Item = impl Into<String>>) -> String {
@@ -105,6 +114,7 @@ pub(crate) fn exact(ns: i64) -> String {
     unbroken(&Span::exactly(ns).in_prose(Kind::Duration))
 }
 
+/// Replaces each space with a no-break space, so that the text is never wrapped.
 pub(crate) fn unbroken(text: &str) -> String {
     text.replace(' ', "\u{a0}")
 }

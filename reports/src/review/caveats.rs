@@ -6,7 +6,8 @@ use fencepost_scenarios::internal::{self, replicated};
 use fencepost_scenarios::review::{Assessment, Condition, Defect, Design, FaultTest, Outcome, Review};
 use fencepost_scenarios::verdict::{Cause, Claim};
 
-use super::{answer, exact, listed, table, unbroken};
+use super::outage::unavailable;
+use super::{exact, listed, table, unbroken};
 use crate::document::Term;
 use crate::grouping::group;
 use crate::numbers::long_time;
@@ -24,7 +25,8 @@ pub(crate) fn all(review: &Review) -> Vec<Term> {
     [&[everyday(review)][..], &caveats(review, true, Some(NEVER_TESTED))].concat()
 }
 
-fn caveats(review: &Review, is_complete: bool, never_tested: Option<&str>) -> Vec<Term> {
+/// Returns the caveats under their labels. `includes_library` adds what the model omits of the lock's library.
+fn caveats(review: &Review, includes_library: bool, never_tested: Option<&str>) -> Vec<Term> {
     vec![
         ("Outage", Vec::from_iter(super::outage::advice(review.best()))),
         ("Remains", remaining(review)),
@@ -38,14 +40,14 @@ fn caveats(review: &Review, is_complete: bool, never_tested: Option<&str>) -> Ve
             ]
             .concat(),
         ),
-        ("Model omits", omissions(review, is_complete)),
+        ("Model omits", omissions(review, includes_library)),
     ]
 }
 
-/// States the effects of everyday events.
+/// States the effects of two everyday events: a deployment that stops the holder, and a flush of Redis.
 pub(crate) fn everyday(review: &Review) -> Term {
     let events = review.events();
-    let deployment = events.deployment.map(|wait| match wait.map(|it| it.to_ns) {
+    let deployment = events.deployment.map(|wait| match wait.map(|sighting| sighting.to_ns) {
         None => "If a deployment stops the holder, no job is held up.".to_owned(),
         Some(None) => "If a deployment stops the holder, the lock stays stuck.".to_owned(),
         Some(Some(ns)) => {
@@ -55,8 +57,8 @@ pub(crate) fn everyday(review: &Review) -> Term {
     // A flush that corrupts the data is among the risks that remain.
     let flush = (events.is_damaged_by_flush == Some(false))
         .then_some("A flushed or evicted lock left the data correct.");
-    let events = Vec::from_iter(deployment.as_deref().into_iter().chain(flush)).join(" ");
-    ("Events", Vec::from_iter(Some(events).filter(|it| !it.is_empty())))
+    let text = Vec::from_iter(deployment.as_deref().into_iter().chain(flush)).join(" ");
+    ("Events", Vec::from_iter((!text.is_empty()).then_some(text)))
 }
 
 /// Names each of the team's settings that no run used.
@@ -68,59 +70,80 @@ fn ignored(design: &Design) -> Vec<String> {
 /// Returns what the model lacks of the servers and, if asked, of the library.
 fn omissions(review: &Review, includes_library: bool) -> Vec<String> {
     let lock = review.original.design.row().lock;
-    let library = Library::of(lock).filter(|_| includes_library).map(|it| it.omits);
-    library.into_iter().chain(lock.profile().omits).map(|it| format!("{it}.")).collect()
+    let library = Library::of(lock).filter(|_| includes_library).map(|library| library.omits);
+    library.into_iter().chain(lock.profile().omits).map(|omitted| format!("{omitted}.")).collect()
 }
 
 /// States the outage after a holder dies, unless the conditions of the design already do.
-pub(crate) fn dead_holder(it: &Assessment) -> Option<String> {
-    let is_stated = it.conditions().contains(&Condition::OutageAccepted) || it.needs_fix();
-    it.outage
-        .filter(|_| !is_stated && it.design.has_lock())
-        .map(|outage| answer::unavailable(it, None, outage))
+pub(crate) fn dead_holder(assessment: &Assessment) -> Option<String> {
+    let is_stated = assessment.conditions().contains(&Condition::OutageAccepted) || assessment.needs_fix();
+    assessment
+        .outage
+        .filter(|_| !is_stated && assessment.design.has_lock())
+        .map(|outage| unavailable(assessment, None, outage))
 }
 
+/// States the defaults and circumstances on which the results rest although the team has not confirmed them.
 fn assumed(review: &Review) -> Option<String> {
+    let design = &review.original.design;
+    let mut sentences = Vec::new();
+    let defaults = assumed_defaults(review);
+    if !defaults.is_empty() {
+        sentences.push(defaults.join(", ") + " (see --set).");
+    }
+    if let Some(storage) = design.storage().filter(|_| design.shares_servers() && !design.sets("data")) {
+        sentences.push(format!(
+            "The data is in the lock's {}; otherwise add --separate-storage.",
+            storage.title()
+        ));
+    }
+    if design.rereads_before_retry() {
+        sentences.push(
+            "A retry first looks for its write's ID in the data, and stops if that is there.".to_owned(),
+        );
+    }
+    if let Some(pooled) = internal::behind_pooler(review.best().design.row().lock) {
+        sentences.push(format!("No pooler shares the lock's session; otherwise review {}.", pooled.name));
+    }
+    (!sentences.is_empty()).then(|| sentences.join(" "))
+}
+
+/// Returns the settings that decide the results and that the team has not given, as `key=value`.
+fn assumed_defaults(review: &Review) -> Vec<String> {
     let (design, has_lease) = (&review.original.design, review.original.lease_ns > 0);
-    let lock = design.row().lock;
-    let has_own_lease = Library::of(lock).is_some_and(|it| it.defaults.iter().any(|it| it.0 == "lease"));
-    let lease = (has_lease && !has_own_lease).then_some("lease");
-    let unset = lease.into_iter().chain(["work"]).filter(|it| !design.sets(it));
-    let own = unset.filter_map(|name| Some(format!("{name}={}", design.parameters().get(name)?.written)));
-    let mut defaults = Vec::from_iter(own.chain(server_defaults(design, has_lease)));
+    // A library's default lease is what the team really runs with, so it is no assumption.
+    let library_sets_lease = Library::of(design.row().lock)
+        .is_some_and(|library| library.defaults.iter().any(|(name, _)| *name == "lease"));
+    let lease = (has_lease && !library_sets_lease).then_some("lease");
+    let client_defaults = lease.into_iter().chain(["work"]).filter_map(|name| unset_value(design, name));
+    let mut defaults = Vec::from_iter(client_defaults.chain(server_defaults(design, has_lease)));
     for timer in review.decisive_timers() {
-        if defaults.iter().all(|named| named.split('=').next() != timer.split('=').next()) {
+        let key = timer.split('=').next();
+        if defaults.iter().all(|named| named.split('=').next() != key) {
             defaults.push(timer.clone());
         }
     }
-    let defaults = (!defaults.is_empty()).then(|| defaults.join(", ") + " (see --set).");
-    let pooler = internal::behind_pooler(review.best().design.row().lock)
-        .map(|it| format!("No pooler shares the lock's session; otherwise review {}.", it.name));
-    let shared =
-        design.storage().filter(|_| design.shares_servers() && !design.sets("data")).map(|storage| {
-            format!("The data is in the lock's {}; otherwise add --separate-storage.", storage.title())
-        });
-    let retry = design.rereads_before_retry().then(|| {
-        "A retry first looks for its write's ID in the data, and stops if that is there.".to_owned()
-    });
     defaults
-        .into_iter()
-        .chain(shared)
-        .chain(retry)
-        .chain(pooler)
-        .reduce(|first, second| format!("{first} {second}"))
+}
+
+/// Returns a parameter as `key=value`, unless the team has set it or the design does not have it.
+fn unset_value(design: &Design, name: &str) -> Option<String> {
+    if design.sets(name) {
+        return None;
+    }
+    Some(format!("{name}={}", design.parameters().get(name)?.written))
 }
 
 /// Returns the settings of the servers that decide the results, and that the team has not given.
 pub(crate) fn server_defaults(design: &Design, has_lease: bool) -> impl Iterator<Item = String> {
     let lock = design.row().lock;
+    // Without a lease, it is the idle timeout that ends a silent holder's grant.
     let is_decisive = move |name: &&str| {
         lock.profile().decisive_settings.contains(name)
-            || !has_lease && lock.profile().idle_setting.is_some_and(|it| it.name == *name)
+            || !has_lease && lock.profile().idle_setting.is_some_and(|idle| idle.name == *name)
     };
-    let unset =
-        lock.family.settings.iter().map(|it| it.name).filter(is_decisive).filter(|it| !design.sets(it));
-    unset.filter_map(|name| Some(format!("{name}={}", design.parameters().get(name)?.written)))
+    let names = lock.family.settings.iter().map(|setting| setting.name);
+    names.filter(is_decisive).filter_map(|name| unset_value(design, name))
 }
 
 /// Reports the side effects that a correct ledger hides.
@@ -129,11 +152,10 @@ fn repeats(best: &Assessment) -> Option<String> {
         FenceMode::Idempotency => "An email or API call that does not take the job's key",
         _ => "An email or API call in a job",
     };
-    let worst = [&best.baseline]
-        .into_iter()
-        .chain(best.faults.iter().filter(|it| it.claim() != Claim::NotTested))
-        .rev()
-        .max_by_key(|it| it.runs_with_repeats())?;
+    let conclusive = best.faults.iter().filter(|test| test.claim() != Claim::NotTested);
+    let tests = [&best.baseline].into_iter().chain(conclusive);
+    // The first wins a tie.
+    let worst = tests.rev().max_by_key(|test| test.runs_with_repeats())?;
     match (worst.runs_with_repeats(), worst.result.seeds) {
         (0, _) if best.has_overlaps() => {
             Some(format!("{exposed} can happen twice, because holders can overlap."))
@@ -148,6 +170,7 @@ fn repeats(best: &Assessment) -> Option<String> {
     }
 }
 
+/// Returns a sentence for each risk that the design still has, with its fix if there is one.
 fn remaining(review: &Review) -> Vec<String> {
     let best = review.best();
     let defects = best.defects();
@@ -155,92 +178,114 @@ fn remaining(review: &Review) -> Vec<String> {
     if defects.contains(&Defect::FailsWithoutFault) {
         return Vec::new();
     }
-    let outages = best
-        .outages()
-        .into_iter()
-        .filter(|_| !defects.contains(&Defect::LongOutage) && !defects.contains(&Defect::MarginalOutage));
-    let outages = outages.filter(|(test, it)| {
-        let is_longer = best.outage.is_none_or(|dead| it.ns > dead.ns + dead.ns / 10);
-        // The table has the outage after the loss of one server.
-        test.is_some_and(|test| it.is_open || is_longer && test.loss().is_none())
-    });
-    let outages = outages.map(|(test, it)| answer::unavailable(best, test, it));
-    let outlasted =
-        best.is_outlasted.then(|| "A job can outlast the lease, which is not renewed.".to_owned());
-    let missed = best.faults.iter().filter_map(FaultTest::weak_spot);
-    let missed = missed.map(|(why, scenario)| format!("{why} (see the scenario {scenario})."));
-    let pause = best.untested_pause_ns().map(|ns| {
-        format!("A holder that pauses for {} loses the lock to another client.", unbroken(&long_time(ns)))
-    });
-    let is_flushable = review.events().is_damaged_by_flush == Some(true) && !best.needs_fix();
-    let flush = is_flushable.then(|| match best.design.shares_servers() {
-        true => "A flush of Redis deletes the data along with the lock.".to_owned(),
-        false => "The data is corrupted if Redis is flushed.".to_owned(),
-    });
-    repeats(best)
-        .into_iter()
-        .chain(flush)
-        .chain(pause)
-        .chain(outages)
-        .chain(outlasted)
-        .chain(missed)
-        .collect()
+    let mut risks = Vec::from_iter(repeats(best));
+    if review.events().is_damaged_by_flush == Some(true) && !best.needs_fix() {
+        risks.push(match best.design.shares_servers() {
+            true => "A flush of Redis deletes the data along with the lock.".to_owned(),
+            false => "The data is corrupted if Redis is flushed.".to_owned(),
+        });
+    }
+    if let Some(ns) = best.untested_pause_ns() {
+        let pause = unbroken(&long_time(ns));
+        risks.push(format!("A holder that pauses for {pause} loses the lock to another client."));
+    }
+    // An outage near or above the limit is a defect, and is reported as one.
+    if !defects.contains(&Defect::LongOutage) && !defects.contains(&Defect::MarginalOutage) {
+        risks.extend(notable_outages(best));
+    }
+    if best.is_outlasted {
+        risks.push("A job can outlast the lease, which is not renewed.".to_owned());
+    }
+    for (why, scenario) in best.faults.iter().filter_map(FaultTest::weak_spot) {
+        risks.push(format!("{why} (see the scenario {scenario})."));
+    }
+    risks
 }
 
+/// States each outage of a test that is unbounded, or more than 10 % longer than the one after a holder dies.
+fn notable_outages(best: &Assessment) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for (test, outage) in best.outages() {
+        // The table has the outage after a holder dies, and the length of one after the loss of a server.
+        let Some(test) = test else { continue };
+        let is_longer = best.outage.is_none_or(|dead| outage.ns > dead.ns + dead.ns / 10);
+        if outage.is_open || is_longer && test.loss().is_none() {
+            sentences.push(unavailable(best, Some(test), outage));
+        }
+    }
+    sentences
+}
+
+/// Returns a sentence for each fault that the design, with its fix if there is one, has not really faced.
 fn untested(review: &Review) -> Vec<String> {
-    let reason = |test: &FaultTest| match (&test.outcome, replicated(test.result.row.lock)) {
+    let best = review.best();
+    let reasons = best.faults.iter().filter_map(|test| Some((why_untested(best, test)?, table::noun(test))));
+    let mut sentences = Vec::new();
+    for (reason, tests) in group(reasons) {
+        sentences.push(format!("In {}, {reason}.", listed(tests)));
+    }
+    if best.design.max_outage_ns().is_some() && !best.needs_fix() {
+        let mid_operation = if best.design.has_lock() && !best.tested_death_mid_operation {
+            ", or after a holder stops in the middle of a lock operation"
+        } else {
+            ""
+        };
+        sentences.push(format!("Your outage limit during a network partition{mid_operation}."));
+    }
+    sentences.extend(hangs(best));
+    sentences
+}
+
+/// Returns the reason why a test says less than its name suggests, or `None` if that needs no mention.
+fn why_untested(best: &Assessment, test: &FaultTest) -> Option<String> {
+    match (&test.outcome, replicated(test.result.row.lock)) {
         (_, Some(lock)) if test.lacks_replica() => {
             Some(format!("the server only restarts; for replicas, review {}", lock.name))
         }
-        (Outcome::Inapplicable(_), _) if !review.best().design.has_lock() => None,
+        (Outcome::Inapplicable(_), _) if !best.design.has_lock() => None,
         (Outcome::Inapplicable(reason), _) => Some(reason.clone()),
         // The verdict states these, unless a worse defect takes their place.
-        (Outcome::Inconclusive(reason), _) => review.best().needs_fix().then(|| reason.clone()),
-        _ => (test.lacks_replica() && review.best().design.has_lock())
-            .then(|| "the server only restarts".to_owned()),
-    };
-    let reasons = review.best().faults.iter().filter_map(|it| Some((reason(it)?, table::noun(it))));
-    let tests = group(reasons).into_iter().map(|(reason, tests)| format!("In {}, {reason}.", listed(tests)));
-    let partitions = review.best().design.max_outage_ns().filter(|_| !review.best().needs_fix());
-    let mid_operation = if review.best().design.has_lock() && !review.best().tested_death_mid_operation {
-        ", or after a holder stops in the middle of a lock operation"
-    } else {
-        ""
-    };
-    let partitions =
-        partitions.map(|_| format!("Your outage limit during a network partition{mid_operation}."));
-    tests.chain(partitions).chain(hangs(review.best())).collect()
+        (Outcome::Inconclusive(reason), _) => best.needs_fix().then(|| reason.clone()),
+        _ => (test.lacks_replica() && best.design.has_lock()).then(|| "the server only restarts".to_owned()),
+    }
 }
 
 /// Returns the known ways in which a lost connection stops work, which a short search is unlikely to find.
-fn hangs(it: &Assessment) -> impl Iterator<Item = String> {
-    let no_timeout = it.partition_max_ns().map(|ns| {
+fn hangs(assessment: &Assessment) -> impl Iterator<Item = String> {
+    let no_timeout = assessment.partition_max_ns().map(|ns| {
         format!(
             "A server power loss mid-request or a partition over {}, which can hang this client for good \
              unless you set request_timeout.",
             exact(ns)
         )
     });
-    let keepalive = it.keepalive_ns().map(|ns| {
+    let keepalive = assessment.keepalive_ns().map(|ns| {
         format!(
             "An older driver without TCP keepalive after {}, which can hang for hours after a server power loss \
              unless you set request_timeout.",
             exact(ns)
         )
     });
-    let lock = it.design.row().lock;
-    let is_tested = it.tested_death_mid_operation
-        || it.outage_remedy.as_ref().is_some_and(|remedy| remedy.cause == Cause::OpenTransaction);
-    let transaction = lock.profile().idle_setting.filter(|_| it.lease_ns > 0 && !is_tested).and_then(|idle| {
-        let (name, ns) = (idle.name, it.design.parameters().get(idle.name)?.span.high);
-        let length = match it.design.parameters().has_default_idle_timeout(lock) {
-            true => format!("hours unless you set {name}"),
-            false if ns.unsigned_abs() > it.lease_ns => format!("{} ({name})", exact(ns)),
-            false => return None,
-        };
-        Some(format!(
-            "A client that dies or is cut off inside its transaction, which can block the lock for {length}."
-        ))
-    });
-    [no_timeout, keepalive, transaction].into_iter().flatten()
+    [no_timeout, keepalive, open_transaction(assessment)].into_iter().flatten()
+}
+
+/// States how long a dead client's open transaction blocks a lease that is kept in a database. Only the database's idle
+/// timeout ends that, so it is a risk unless the timeout is within the lease, or the review has tested the case.
+fn open_transaction(assessment: &Assessment) -> Option<String> {
+    let (lock, parameters) = (assessment.design.row().lock, assessment.design.parameters());
+    let is_tested = assessment.tested_death_mid_operation
+        || assessment.outage_remedy.as_ref().is_some_and(|remedy| remedy.cause == Cause::OpenTransaction);
+    if assessment.lease_ns == 0 || is_tested {
+        return None;
+    }
+    let name = lock.profile().idle_setting?.name;
+    let timeout_ns = parameters.get(name)?.span.high;
+    let length = match parameters.has_default_idle_timeout(lock) {
+        true => format!("hours unless you set {name}"),
+        false if timeout_ns.unsigned_abs() > assessment.lease_ns => format!("{} ({name})", exact(timeout_ns)),
+        false => return None,
+    };
+    Some(format!(
+        "A client that dies or is cut off inside its transaction, which can block the lock for {length}."
+    ))
 }

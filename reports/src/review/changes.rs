@@ -1,4 +1,8 @@
 //! Turns a change to a simulated design into an instruction, and a recipe, for the real one.
+//!
+//! A [`Change`] names another lock, a fence or one of Fencepost's parameters. The instruction uses the names and
+//! notation of the team's own library or database where those are known. A [`Recipe`] has the code for a fence or a
+//! lock.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::Library;
@@ -9,7 +13,7 @@ use fencepost_models::internal::{Literal, Notation, OwnName};
 use fencepost_scenarios::internal::{Failure, as_literal, cure, labelled, replicated, server_of};
 use fencepost_scenarios::parameters::known;
 use fencepost_scenarios::quantity::{self, Kind, Span};
-use fencepost_scenarios::review::{Assessment, Candidate, Review};
+use fencepost_scenarios::review::{Assessment, Candidate, Design, Review};
 use fencepost_scenarios::storage::Storage;
 use fencepost_scenarios::trial::Change;
 use fencepost_scenarios::verdict::Cause;
@@ -20,22 +24,59 @@ use crate::story::wording::capitalised;
 
 /// Returns the changes as flags.
 pub(crate) fn flags(changes: &[Change]) -> String {
-    Vec::from_iter(changes.iter().map(|it| unbroken(&labelled(it)))).join(" ")
+    Vec::from_iter(changes.iter().map(|change| unbroken(&labelled(change)))).join(" ")
 }
 
-/// Returns an imperative sentence for each change that a candidate makes to the `original` design.
+/// Returns an imperative sentence for each change that a candidate makes to the design that `failed`.
 pub(crate) fn instructions(failed: &Assessment, candidate: &Candidate) -> String {
-    let (original, storage) = (&failed.design, candidate.assessment.design.storage());
-    let new_lock = candidate.assessment.design.row().lock;
     // Another lock makes the old fence unnecessary, not harmful.
     let mut changes =
-        Vec::from_iter(candidate.changes.iter().filter(|it| **it != Change::Fence(FenceMode::Off)));
-    changes.sort_by_key(|it| matches!(it, Change::Fence(_)));
-    let flawed = original.row().lock.profile();
-    let durable = flawed.deployment.and_then(|it| it.durable);
-    let is_durable = |lock: &LockInfo| lock.profile().deployment.is_some_and(|it| Some(it.name) == durable);
-    let correction = |change: &Change| match change {
-        Change::Lock(lock) if flawed.corrected == Some(lock.name) => flawed.defect.map(|it| it.correction),
+        Vec::from_iter(candidate.changes.iter().filter(|change| **change != Change::Fence(FenceMode::Off)));
+    // The fence comes last.
+    changes.sort_by_key(|change| matches!(change, Change::Fence(_)));
+    let sentences =
+        changes.into_iter().map(|change| instruction(failed, &candidate.assessment.design, change));
+    Vec::from_iter(sentences).join(" ")
+}
+
+/// Returns the sentence for one of the changes that lead to the `changed` design, in the most specific words available.
+fn instruction(failed: &Assessment, changed: &Design, change: &Change) -> String {
+    let (old_lock, new_lock) = (failed.design.row().lock, changed.row().lock);
+    if let Some(text) = dedicated_instruction(&failed.design, change) {
+        return text.to_owned();
+    }
+    if let Some(recipe) = recipe(change, changed.storage()) {
+        return recipe.change.to_owned();
+    }
+    let general = |lock: &LockInfo| capitalised(&action(lock, change)) + ".";
+    match (change, failed.design.mistake()) {
+        (Change::Set("mistake", _), Some(mistake)) => Failure::of_mistake(mistake).fix.to_owned(),
+        // The candidate may replace the lock, and the timeout is then for the new one.
+        (Change::Set(name, _), _) if is_idle_setting(new_lock, name) => general(new_lock),
+        (Change::Lock(lock), _)
+            if old_lock.profile().corrected == Some(lock.name) && Library::of(old_lock).is_none() =>
+        {
+            client_repair(failed).unwrap_or_else(|| general(old_lock))
+        }
+        _ => general(old_lock),
+    }
+}
+
+/// Returns the sentence for a change that has its own: a replica, the correction of a known defect, or another Redis.
+fn dedicated_instruction(original: &Design, change: &Change) -> Option<&'static str> {
+    let old_lock = original.row().lock;
+    let profile = old_lock.profile();
+    let durable = profile.deployment.and_then(|deployment| deployment.durable);
+    let is_durable = |lock: &LockInfo| {
+        lock.profile().deployment.is_some_and(|deployment| Some(deployment.name) == durable)
+    };
+    match change {
+        Change::Lock(lock) if replicated(old_lock) == Some(*lock) => {
+            Some("Give the lock server a replica and automatic failover.")
+        }
+        Change::Lock(lock) if profile.corrected == Some(lock.name) => {
+            profile.defect.map(|defect| defect.correction)
+        }
         Change::Lock(lock) if is_durable(lock) => {
             Some("Move to a managed Redis with a durable log, such as MemoryDB.")
         }
@@ -43,42 +84,24 @@ pub(crate) fn instructions(failed: &Assessment, candidate: &Candidate) -> String
             Some("Keep both the lock and the data on a Redis whose memory never fills, apart from any cache.")
         }
         _ => None,
-    };
-    let sentence = |change: &Change| match (recipe(change, storage), original.mistake()) {
-        (Some(recipe), _) => recipe.change.to_owned(),
-        (_, Some(it)) if matches!(change, Change::Set("mistake", _)) => {
-            Failure::of_mistake(it).fix.to_owned()
-        }
-        // The candidate may replace the lock, and the timeout is then for the new one.
-        _ if matches!(change, Change::Set(name, _) if is_idle_setting(new_lock, name)) => {
-            capitalised(&action(new_lock, change)) + "."
-        }
-        _ => {
-            let is_corrected = matches!(change, Change::Lock(it) if flawed.corrected == Some(it.name));
-            let cause = failed.cause_at_rest.or(failed.outage_remedy.as_ref().map(|it| it.cause));
-            // These have cures that no other client brings.
-            let cause = cause.filter(|it| {
-                !matches!(it, Cause::AwaitedExpiry | Cause::Unavailable | Cause::NotRenewed { .. })
-            });
-            let cure = cause
-                .filter(|_| is_corrected && Library::of(original.row().lock).is_none())
-                .and_then(|cause| cure(cause, "grant"));
-            cure.unwrap_or_else(|| capitalised(&action(original.row().lock, change)) + ".")
-        }
-    };
-    let instruction = |change: &Change| match change {
-        Change::Lock(lock) if replicated(original.row().lock) == Some(*lock) => {
-            "Give the lock server a replica and automatic failover.".to_owned()
-        }
-        _ => correction(change).map_or_else(|| sentence(change), str::to_owned),
-    };
-    Vec::from_iter(changes.into_iter().map(instruction)).join(" ")
+    }
+}
+
+/// Says how to repair a flawed lock client, going by the diagnosed cause of its failure.
+fn client_repair(failed: &Assessment) -> Option<String> {
+    match failed.cause_at_rest.or(failed.outage_remedy.as_ref().map(|remedy| remedy.cause))? {
+        // These have cures that no other client brings.
+        Cause::AwaitedExpiry | Cause::Unavailable | Cause::NotRenewed { .. } => None,
+        cause => cure(cause, "grant"),
+    }
 }
 
 /// Returns `true` if a change gives a setting a value that prevents the hazard.
 pub(crate) fn prevents(change: &Change, hazard: Hazard) -> bool {
     let Change::Set(name, value) = change else { return false };
-    advice::named(name).and_then(|it| it.safe_values(hazard)).is_some_and(|safe| safe.contains(&&**value))
+    advice::named(name)
+        .and_then(|setting| setting.safe_values(hazard))
+        .is_some_and(|safe| safe.contains(&&**value))
 }
 
 /// Returns a change to a design with this lock as a verb phrase that suits any storage.
@@ -105,7 +128,7 @@ pub(crate) fn action(own: &LockInfo, change: &Change) -> String {
             );
         }
         Change::Lock(lock) => return format!("use another kind of lock ({})", lock.summary),
-        Change::All(all) => return listed(all.iter().map(|it| action(own, it))),
+        Change::All(all) => return listed(all.iter().map(|part| action(own, part))),
         other => return format!("apply {other}"),
     };
     text.to_owned()
@@ -113,42 +136,65 @@ pub(crate) fn action(own: &LockInfo, change: &Change) -> String {
 
 /// Returns the verb phrase that applies a setting, in the words of the lock's library if it has any.
 pub(crate) fn setting(lock: Option<&LockInfo>, name: &str, value: &str) -> String {
-    let is_duration = known(name).is_none_or(|it| it.kind == Kind::Duration);
+    let is_duration = known(name).is_none_or(|parameter| parameter.kind == Kind::Duration);
     let span = quantity::parse(Kind::Duration, value).ok().filter(|_| is_duration);
-    let time = span.map_or(value.to_owned(), |it| exact(it.high));
-    let timed_lock = lock.filter(|it| is_idle_setting(it, name) && span.is_some_and(|it| it.high > 0));
-    let instruction = timed_lock
-        .and_then(|lock| Some(format!("set {} to {time} {}", idle_timeouts(lock)?, timeout_scope(lock))))
-        .or_else(|| advice::named(name)?.instruction(value, &time));
+    let time = span.map_or(value.to_owned(), |span| exact(span.high));
+    // The lock, if this turns on its database's idle timeout.
+    let timed_lock =
+        lock.filter(|lock| is_idle_setting(lock, name) && span.is_some_and(|span| span.high > 0));
     let own_names = lock.map_or(&[][..], LockInfo::own_names);
-    // A setting such as Redisson's `leaseTime` overrides the usual one, and turns renewal off as well.
-    let overriding =
-        own_names.iter().find_map(|own| Some((own, own.implies.filter(|(name, _)| *name == "renew")?)));
-    let own = own_names.iter().find(|own| own.parameter == name);
-    let instruction = match (own, own.and_then(|own| own_value(own, span?))) {
-        (Some(own), Some(value)) => {
-            let other = overriding.map(|(other, _)| other).filter(|other| other.parameter == name);
-            let other = other.and_then(|other| {
-                Some(format!(" (or {}, if you pass it, to {})", other.name, own_value(other, span?)?))
-            });
-            format!("set {} to {value}{}", own.name, other.unwrap_or_default())
-        }
-        (Some(own), _) if name == "on_sigterm" && value == "release" => {
-            format!("release the lock on SIGTERM ({})", own.name)
-        }
-        _ => instruction.unwrap_or_else(|| general_setting(name, value, &time)),
-    };
-    let instruction = match overriding.filter(|(_, implied)| implied.0 == name && implied.1 != value) {
-        Some((own, _)) => format!("{instruction} (pass no {})", own.name),
-        None => instruction,
-    };
-    match timed_lock.is_some_and(|it| !it.profile().lifetime.has_lease()) {
-        true => format!("{instruction}, or more if a job can idle that long"),
-        false => instruction,
+
+    let mut instruction = library_setting(own_names, name, value, span)
+        .or_else(|| idle_timeout_setting(timed_lock?, &time))
+        .or_else(|| advice::named(name)?.instruction(value, &time))
+        .unwrap_or_else(|| general_setting(name, value, &time));
+    // Passing the overriding setting would undo a change to renewal.
+    if let Some((overriding, renewal)) = overriding_setting(own_names)
+        && name == "renew"
+        && value != renewal
+    {
+        instruction += &format!(" (pass no {})", overriding.name);
     }
+    // Without a lease, ending the idle session frees the lock, so the timeout must outlast a job's own idle time.
+    if timed_lock.is_some_and(|lock| !lock.profile().lifetime.has_lease()) {
+        instruction += ", or more if a job can idle that long";
+    }
+    instruction
 }
 
-/// Returns a duration as a library's setting takes it, or `None` if it takes none. A bare number is followed by its unit.
+/// Returns the verb phrase for a setting under the library's own name, or `None` if it has no way to express the value.
+/// `span` is the value as a duration, if it is one.
+fn library_setting(own_names: &[OwnName], name: &str, value: &str, span: Option<Span>) -> Option<String> {
+    let own = own_names.iter().find(|own| own.parameter == name)?;
+    let Some(literal) = span.and_then(|span| own_value(own, span)) else {
+        let releases = name == "on_sigterm" && value == "release";
+        return releases.then(|| format!("release the lock on SIGTERM ({})", own.name));
+    };
+    let mut instruction = format!("set {} to {literal}", own.name);
+    if let Some((overriding, _)) = overriding_setting(own_names)
+        && overriding.parameter == name
+        && let Some(literal) = own_value(overriding, span?)
+    {
+        instruction += &format!(" (or {}, if you pass it, to {literal})", overriding.name);
+    }
+    Some(instruction)
+}
+
+/// Returns a setting such as Redisson's `leaseTime`, which overrides the usual one and turns renewal off as well. It
+/// comes with the value that it implies for `renew`.
+fn overriding_setting(own_names: &[OwnName]) -> Option<(&OwnName, &'static str)> {
+    own_names.iter().find_map(|own| match own.implies {
+        Some(("renew", renewal)) => Some((own, renewal)),
+        _ => None,
+    })
+}
+
+fn idle_timeout_setting(lock: &LockInfo, time: &str) -> Option<String> {
+    Some(format!("set {} to {time} {}", idle_timeouts(lock)?, timeout_scope(lock)))
+}
+
+/// Returns a duration as a library's setting takes it, or `None` if it takes none. A bare number is followed by its
+/// unit.
 fn own_value(own: &OwnName, span: Span) -> Option<String> {
     let Notation::Duration(literal) = own.notation else { return None };
     let value = as_literal(literal, span);
@@ -160,7 +206,7 @@ fn own_value(own: &OwnName, span: Span) -> Option<String> {
 }
 
 fn is_idle_setting(lock: &LockInfo, name: &str) -> bool {
-    lock.profile().idle_setting.is_some_and(|it| it.name == name)
+    lock.profile().idle_setting.is_some_and(|idle| idle.name == name)
 }
 
 /// Returns the server's own names for the timeouts that free this lock from an idle client, if it has any.
@@ -196,13 +242,14 @@ pub(crate) fn cost(lock: &LockInfo, name: &str) -> Option<&'static str> {
         _ if !profile.lifetime.has_lease() && is_idle_setting(lock, name) => {
             "A paused holder then loses the lock, so it should write in the session that holds it."
         }
-        _ if profile.failover_setting.is_some_and(|it| it.0 == name) => {
+        _ if profile.failover_setting.is_some_and(|(setting, _)| setting == name) => {
             "A short hiccup can then cause a failover, which can lose a grant."
         }
         _ => return None,
     })
 }
 
+/// Returns the verb phrase for a setting in Fencepost's own terms. `time` is the value as prose.
 fn general_setting(name: &str, value: &str, time: &str) -> String {
     match (name, value) {
         ("lease", _) => format!("set the lease to {time}"),
@@ -222,7 +269,8 @@ fn general_setting(name: &str, value: &str, time: &str) -> String {
             )
         }
         _ => {
-            let meaning = known(name).map(|it| format!(" ({})", it.meaning)).unwrap_or_default();
+            let meaning =
+                known(name).map(|parameter| format!(" ({})", parameter.meaning)).unwrap_or_default();
             format!("set {name} to {time}{meaning}")
         }
     }
@@ -240,16 +288,17 @@ fn recipe(change: &Change, storage: Option<Storage>) -> Option<Recipe> {
 /// are for PostgreSQL.
 pub(crate) fn recipes(review: &Review) -> Vec<Recipe> {
     let design = &review.best().design;
-    let locks = review.fix.iter().flat_map(|it| &it.changes).filter(|it| matches!(it, Change::Lock(_)));
+    let locks =
+        review.fix.iter().flat_map(|fix| &fix.changes).filter(|change| matches!(change, Change::Lock(_)));
     let (fence, storage) = (Change::Fence(design.row().fence), design.storage().unwrap_or(Storage::Postgres));
-    locks.chain([&fence]).filter_map(|it| recipe(it, Some(storage))).collect()
+    locks.chain([&fence]).filter_map(|change| recipe(change, Some(storage))).collect()
 }
 
 /// Returns the recipes for the alternatives that need another one than the fix.
 pub(crate) fn other_recipes(review: &Review) -> Vec<Recipe> {
     let (own, storage) = (recipes(review), review.original.design.storage().unwrap_or(Storage::Postgres));
-    let changes = review.alternatives.iter().flat_map(|it| &it.changes);
-    changes.filter_map(|it| recipe(it, Some(storage))).filter(|it| !own.contains(it)).collect()
+    let changes = review.alternatives.iter().flat_map(|alternative| &alternative.changes);
+    changes.filter_map(|change| recipe(change, Some(storage))).filter(|other| !own.contains(other)).collect()
 }
 
 /// Returns a note if the recipes of a design assume a storage that the team has not named.

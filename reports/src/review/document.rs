@@ -1,4 +1,7 @@
-//! The parts of a review, from which each format takes what it has room for.
+//! Assembles a review from document blocks: the verdict, the table of tests, the details of each design, and the
+//! leases.
+//!
+//! The Markdown report is built here. The terminal and the HTML page take the parts that they have room for.
 
 use fencepost_scenarios::internal::labelled;
 use fencepost_scenarios::review::{self, Design, LeaseRisk, Review};
@@ -39,15 +42,13 @@ impl Summary<'_> {
         let mut rows = Vec::new();
         for (review, number) in review::ranked(self.reviews).into_iter().zip(1..) {
             for (index, (label, assessment)) in table::rows(review).into_iter().enumerate() {
-                let name = Label::from(format!("{}, {label}", review.original.design.name()));
-                let cells = table::cells(assessment).into_iter();
-                let cells =
-                    cells.map(|cell| Label::new(cell.short.text, cell.short.signal.unwrap_or_default()));
-                let row = [name]
-                    .into_iter()
-                    .chain(cells)
-                    .chain(table::outages(assessment).into_iter().map(Label::from));
-                rows.push(Row { link: (index == 0).then(|| anchor(number)), ..row.collect() });
+                let mut cells = vec![Label::from(format!("{}, {label}", review.original.design.name()))];
+                for cell in table::cells(assessment) {
+                    cells.push(Label::new(cell.short.text, cell.short.signal.unwrap_or_default()));
+                }
+                cells.extend(table::outages(assessment).map(Label::from));
+                // A design and its fix share a section, to which the first of their rows links.
+                rows.push(Row { cells, link: (index == 0).then(|| anchor(number)), ..Row::default() });
             }
         }
         [
@@ -56,7 +57,8 @@ impl Summary<'_> {
         ]
     }
 
-    /// Returns everything on each design, the best first. `example` returns the blocks that show one of its failing runs.
+    /// Returns everything on each design, the best first. `example` returns the blocks that show one of its failing
+    /// runs.
     pub(crate) fn designs(&self, mut example: impl FnMut(&Review, usize) -> Vec<Block>) -> Block {
         let section = |(review, number): (&Review, usize)| {
             let details = self.details(review, example(review, number));
@@ -74,16 +76,22 @@ impl Summary<'_> {
         }
     }
 
+    /// Returns the blocks beneath a design's verdict: caveats, counterexamples, recipes, the design file, the `example`
+    /// of a failing run, and the evidence.
     fn details(&self, review: &Review, example: Vec<Block>) -> Vec<Block> {
         let design = ("Design", vec![table::description(&review.original)]);
         let advice = vec![design, findings::insufficient(review), findings::alternatives(review)];
         let mut blocks = vec![Block::Terms([advice, caveats::all(review)].concat())];
         blocks.extend(proof::counterexamples(review));
-        blocks.extend(changes::recipes(review).iter().map(|it| Block::section(&it.title, it.document())));
-        blocks.extend(changes::storage_note(review).map(|it| Block::Note(it.to_string())));
+        blocks.extend(
+            changes::recipes(review).iter().map(|recipe| Block::section(&recipe.title, recipe.document())),
+        );
+        blocks.extend(changes::storage_note(review).map(|note| Block::Note(note.to_string())));
         let others = changes::other_recipes(review);
         blocks.extend(
-            others.iter().map(|it| Block::details(format!("Or instead: {}", it.title), "", it.document())),
+            others
+                .iter()
+                .map(|recipe| Block::details(format!("Or instead: {}", recipe.title), "", recipe.document())),
         );
 
         let gate = vec![Block::text(gate_note(review)), Block::code("toml", review.best().design.text())];
@@ -117,10 +125,8 @@ pub(crate) fn answer_with(review: &Review, has_room: bool) -> Vec<Block> {
     let status = answer::status(&review.original);
     let verdict =
         Block::led(Label { text: status.text + ".", ..status }, answer::problem_with(review, has_room));
-    [verdict]
-        .into_iter()
-        .chain(answer::fix_with(review, has_room).map(|fix| Block::led("Fix:", fix)))
-        .collect()
+    let fix = answer::fix_with(review, has_room).map(|fix| Block::led("Fix:", fix));
+    [verdict].into_iter().chain(fix).collect()
 }
 
 impl Sizing {

@@ -1,4 +1,5 @@
-//! The faults of a counterexample in plain words. Its file and its replay have their exact form.
+//! Summarises the faults of a counterexample in plain words, for a review's verdict. Its scenario file and its replay
+//! have their exact targets and times.
 
 use fencepost_scenarios::fault::Template;
 use fencepost_scenarios::fault::scene::is_client;
@@ -20,6 +21,7 @@ pub(super) fn condition(example: &Counterexample) -> String {
     format!(" if {}", listed(events.into_iter().map(clause)))
 }
 
+/// Returns a fault as a clause that can follow "if".
 fn event(fault: &Template) -> String {
     use Action as A;
     let predicate = match fault.what.to_action() {

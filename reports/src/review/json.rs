@@ -9,11 +9,12 @@ use super::{Sizing, Summary};
 impl Summary<'_> {
     /// Renders the review as JSON, with the exit status of the command.
     pub fn json(&self, exit: Exit) -> String {
-        let position = |it: &review::Review| self.reviews.iter().position(|other| std::ptr::eq(other, it));
+        let position =
+            |ranked: &review::Review| self.reviews.iter().position(|other| std::ptr::eq(other, ranked));
         let document = json!({
             "schema": "fencepost.review/1",
             "exit_code": exit.code(),
-            "recommended": review::recommended(self.reviews).map(|it| it.best().design.flags()),
+            "recommended": review::recommended(self.reviews).map(|chosen| chosen.best().design.flags()),
             "ranking": Value::from_iter(review::ranked(self.reviews).into_iter().filter_map(position)),
             "reviews": self.reviews,
             "sizing": self.sizing.map(sizing),
@@ -23,20 +24,20 @@ impl Summary<'_> {
 }
 
 fn sizing(sizing: &Sizing) -> Value {
-    let lease = |lock: &str, it: &LeaseRisk| {
+    let lease = |lock: &str, risk: &LeaseRisk| {
         json!({
             "lock": lock,
-            "lease_ns": it.lease_ns,
-            "granted_ns": it.granted_ns,
-            "double_holders_per_day": sizing.per_day(it),
-            "fails_unpaused": it.exposure == Exposure::WithoutPause,
-            "outage": it.outage,
+            "lease_ns": risk.lease_ns,
+            "granted_ns": risk.granted_ns,
+            "double_holders_per_day": sizing.per_day(risk),
+            "fails_unpaused": risk.exposure == Exposure::WithoutPause,
+            "outage": risk.outage,
         })
     };
     let leases = sizing
         .curves
         .iter()
-        .flat_map(|(design, risks)| risks.iter().map(|it| lease(design.row().lock.name, it)));
+        .flat_map(|(design, risks)| risks.iter().map(|risk| lease(design.row().lock.name, risk)));
     json!({
         "pauses": sizing.pauses.durations_ns.len(),
         "longest_ns": sizing.pauses.longest_ns(),

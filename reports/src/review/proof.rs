@@ -1,4 +1,5 @@
-//! The part of a review that comes from the exhaustive search of a small model.
+//! Words the part of a review that comes from the exhaustive search of a small, untimed model (see `docs/proof.md`):
+//! either a theorem that the data stays correct, or the shortest steps that corrupt it.
 
 use fencepost_scenarios::internal::proof::{Narration, Proof, Theorem};
 use fencepost_scenarios::review::{Assessment, Review};

@@ -1,4 +1,8 @@
-//! Turns the overlaps that observed pauses would cause into daily rates, and states the assumptions.
+//! The lease sizing of `review --pauses`: turns the overlaps that a team's observed pauses would cause into daily rates
+//! for a range of leases, and states the assumptions.
+//!
+//! A short lease expires during pauses, and a long one prolongs the outage after a crash, so each lease gets both
+//! figures.
 
 use fencepost_logs::pauses::Pauses;
 use fencepost_scenarios::escape;
@@ -12,6 +16,7 @@ use crate::story::wording::span;
 
 const DAY_NS: i64 = 86_400_000_000_000;
 
+/// The columns of a design's table of leases. `from` counts the pauses on which the rate rests.
 pub(crate) const HEADER: [&str; 4] = ["lease", "double holders/day", "from", "outage"];
 const LEGEND: &str =
     "*: the design's lease. no data: no pause seen was long enough, which does not rule out a longer one.";
@@ -54,6 +59,7 @@ impl Sizing {
         Some(expected * held * contention * DAY_NS as f64 / period_ns as f64)
     }
 
+    /// Describes the observed pauses, for the section's title.
     pub(crate) fn source(&self) -> String {
         format!(
             "{} ({}) in {} of process time, the longest {}",
@@ -86,13 +92,13 @@ impl Sizing {
 
     /// States the risk of a design's own lease, and the shortest lease that outlasts every pause.
     pub(crate) fn conclusion(&self, design: &Design, risks: &[LeaseRisk]) -> String {
-        if risks.iter().all(|it| it.outage.is_none()) {
+        if risks.iter().all(|risk| risk.outage.is_none()) {
             return "No client obtained the lock, so no pause was replayed.".to_owned();
         }
         if !has_table(risks) {
             return "There is no lease to size: a paused holder blocks the others.".to_owned();
         }
-        let own = risks.iter().find(|it| is_own(design, it)).map(|risk| {
+        let own = risks.iter().find(|risk| is_own(design, risk)).map(|risk| {
             let lease = if risk.lease_ns == 0 {
                 "no lease".to_owned()
             } else {
@@ -108,16 +114,18 @@ impl Sizing {
             };
             format!("With {lease}, {effect}.")
         });
-        let shortest = match risks.iter().rev().take_while(|it| it.exposure == Exposure::NoData).last() {
-            _ if risks.iter().all(|it| it.lease_ns == 0) => None,
+        // The leases are in ascending order. This is the first from which on no pause causes an overlap.
+        let shortest_safe = risks.iter().rev().take_while(|risk| risk.exposure == Exposure::NoData).last();
+        let shortest = match shortest_safe {
+            _ if risks.iter().all(|risk| risk.lease_ns == 0) => None,
             // If no lease is affected, the pauses are no reason to prefer the shortest.
-            _ if risks.iter().all(|it| it.exposure == Exposure::NoData) => {
+            _ if risks.iter().all(|risk| risk.exposure == Exposure::NoData) => {
                 Some("They do not distinguish the leases tried.".to_owned())
             }
-            Some(it) => Some(format!(
+            Some(risk) => Some(format!(
                 "A lease of {} outlasts the pauses seen so far, and costs an outage of {}.",
-                exact(it.granted_ns),
-                table::outage(it.outage)
+                exact(risk.granted_ns),
+                table::outage(risk.outage)
             )),
             None => Some("No lease tried is long enough (--leases).".to_owned()),
         };
@@ -129,16 +137,19 @@ impl Sizing {
         if !self.curves.iter().any(|(_, risks)| has_table(risks)) {
             return Vec::new();
         }
+        // Percentages, rounded so that they show no floating-point noise.
         let [held, contention] =
-            [self.usage.held, self.usage.contention].map(|it| (it * 1e12).round() / 1e10);
-        let work = unbroken(&self.curves[0].0.parameters().work().in_prose(Kind::Duration));
+            [self.usage.held, self.usage.contention].map(|share| (share * 1e12).round() / 1e10);
+        let (first_design, _) = &self.curves[0];
+        let work = unbroken(&first_design.parameters().work().in_prose(Kind::Duration));
         let assumed = format!(
             "One lock, held {held}\u{a0}% of the time (--held), with a waiter for {contention}\u{a0}% of that \
              (--contention); jobs of {work}; pauses that begin at random times; no other delay or fault."
         );
         let short = (self.usage.period_ns < DAY_NS)
             .then(|| "Less than a day was observed, so rare long pauses may be missing.".to_owned());
-        let warnings = short.into_iter().chain(self.pauses.warnings.iter().map(|it| escape::name(it)));
+        let warnings =
+            short.into_iter().chain(self.pauses.warnings.iter().map(|warning| escape::name(warning)));
         let mut all = vec![
             ("Legend", vec![LEGEND.to_owned()]),
             ("Rates for", vec![assumed]),
@@ -151,9 +162,10 @@ impl Sizing {
 
 /// Returns `false` for a lock that no pause can expire.
 pub(crate) fn has_table(risks: &[LeaseRisk]) -> bool {
-    risks.iter().any(|it| it.exposure != Exposure::NeverExpires)
+    risks.iter().any(|risk| risk.exposure != Exposure::NeverExpires)
 }
 
+/// Returns `true` if a risk is that of the lease that the design has, or of its having none.
 pub(crate) fn is_own(design: &Design, risk: &LeaseRisk) -> bool {
     risk.lease_ns == 0 || risk.lease_ns == design.parameters().lease().high
 }

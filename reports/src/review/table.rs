@@ -1,4 +1,8 @@
-//! The table of a review: each design and its fix, against each test.
+//! The table of a review, with the result of each test for each design and its fix, and the description of a design
+//! that goes with it.
+//!
+//! A page has one design in each row and short cells. A terminal has one in each column and long cells.
+//! `docs/review.md` defines the results.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::resources::fence;
@@ -51,6 +55,7 @@ pub(crate) struct Cell {
     pub short: Label,
     /// A phrase that needs no legend.
     pub long: &'static str,
+    /// The legend's entry for `short`.
     pub meaning: &'static str,
     /// Whether the test failed because work stopped, rather than because the data or the lock did.
     pub is_outage: bool,
@@ -98,17 +103,18 @@ pub(super) fn event(test: &FaultTest) -> &'static str {
 }
 
 /// Returns `true` if the failover cell of a design shows the result of a mere restart.
-fn shows_restart(it: &Assessment) -> bool {
-    it.faults.iter().any(FaultTest::lacks_replica)
-        && it.design.has_lock()
-        && !cells(it)[FAILOVER].is_untested()
+fn shows_restart(assessment: &Assessment) -> bool {
+    assessment.faults.iter().any(FaultTest::lacks_replica)
+        && assessment.design.has_lock()
+        && !cells(assessment)[FAILOVER].is_untested()
 }
 
 /// Returns the labels of the rows for these designs. A restart is not called a failover.
 pub(crate) fn tests(designs: &[&Assessment]) -> [&'static str; 10] {
     let mut tests = TESTS;
-    if designs.iter().any(|it| shows_restart(it)) {
-        let has_failover = designs.iter().any(|it| !it.faults.iter().any(FaultTest::lacks_replica));
+    if designs.iter().any(|assessment| shows_restart(assessment)) {
+        let has_failover =
+            designs.iter().any(|assessment| !assessment.faults.iter().any(FaultTest::lacks_replica));
         // A design that survives a restart has not been tested for the failover that its cell stands for.
         tests[FAILOVER] = if has_failover || !shows_restart(designs[0]) {
             "A restart, or a failover"
@@ -119,6 +125,7 @@ pub(crate) fn tests(designs: &[&Assessment]) -> [&'static str; 10] {
     tests
 }
 
+/// Names a test in running text.
 pub(crate) fn noun(test: &FaultTest) -> &'static str {
     match test.test() {
         Test::Calm => "the test without a fault",
@@ -131,11 +138,12 @@ pub(crate) fn noun(test: &FaultTest) -> &'static str {
 
 /// Returns the label and the results of the design, and of its fix if it has one.
 pub(crate) fn rows(review: &Review) -> Vec<(&'static str, &Assessment)> {
-    let fixed = review.fix.iter().map(|it| ("with the fix", &it.assessment));
+    let fixed = review.fix.iter().map(|fix| ("with the fix", &fix.assessment));
     [("as given", &review.original)].into_iter().chain(fixed).collect()
 }
 
-fn cell(outcome: &Outcome, claim: Option<Claim>) -> Cell {
+/// Returns the cell for the outcome of a test's runs. The `claim` says whether correct data was more than chance.
+fn outcome_cell(outcome: &Outcome, claim: Option<Claim>) -> Cell {
     let (short, signal, long, meaning) = match outcome {
         Outcome::Corrupted => {
             ("FAILS", Some(Signal::Fail), "CORRUPTS DATA", "an update was lost or repeated")
@@ -193,6 +201,7 @@ fn proved_cell(outcome: &Outcome, proof: &Proof, design: &Design) -> Option<Cell
     }
 }
 
+/// Returns the cell for the exhaustive search of the model.
 fn proof_cell(proof: &Proof) -> Cell {
     match proof {
         Proof::Proved(_) => Cell::new(
@@ -201,7 +210,7 @@ fn proof_cell(proof: &Proof) -> Cell {
             "proved safe",
             "no state of a model with three clients has wrong data",
         ),
-        Proof::Fails => cell(&Outcome::Corrupted, None),
+        Proof::Fails => outcome_cell(&Outcome::Corrupted, None),
         Proof::Possible => Cell::new(
             "possible",
             Signal::Warn,
@@ -217,111 +226,116 @@ fn proof_cell(proof: &Proof) -> Cell {
     }
 }
 
-/// Returns the cells of all tests, without the outage.
-pub(crate) fn cells(it: &Assessment) -> Vec<Cell> {
-    let proof = it.proof();
+/// Returns the cells of all tests in the order of [`HEADER`], without the outages.
+pub(crate) fn cells(assessment: &Assessment) -> Vec<Cell> {
+    let (proof, design) = (assessment.proof(), &assessment.design);
     let judged = |outcome: &Outcome, claim| {
-        proved_cell(outcome, &proof, &it.design).unwrap_or_else(|| cell(outcome, claim))
+        proved_cell(outcome, &proof, design).unwrap_or_else(|| outcome_cell(outcome, claim))
     };
-    let baseline = if it.hides_failure() {
+    // A stall overrides any outcome but corrupt data.
+    let unless_stalled =
+        |outcome: &Outcome, claim, is_stalled: bool| match is_stalled && *outcome != Outcome::Corrupted {
+            true => outcome_cell(&Outcome::Stalled, None),
+            false => judged(outcome, claim),
+        };
+    let reworded =
+        |cell, outcome: &Outcome| if design.has_lock() { cell } else { without_lock(cell, outcome) };
+
+    // Without a fault, two holders are a failure even if a fence protects the data.
+    let baseline = if assessment.hides_failure() {
         let meaning = "the lock did not keep clients apart, although there was no fault";
         Cell::new("LOCK FAILS", Signal::Fail, "LOCK FAILS", meaning)
     } else {
-        judged(&it.baseline.outcome, Some(it.claim_of(&it.baseline)))
+        judged(&assessment.baseline.outcome, Some(assessment.claim_of(&assessment.baseline)))
     };
-    let unless_stalled =
-        |outcome: &Outcome, claim, is_stalled: bool| match is_stalled && *outcome != Outcome::Corrupted {
-            true => cell(&Outcome::Stalled, None),
-            false => judged(outcome, claim),
-        };
-    let stalls = |test: &FaultTest| {
-        test.result.liveness_failures > 0
-            || matches!(it.stall(), Some(StallSource::Test(form)) if form.test() == test.test())
-    };
-    let faults = it.faults.iter().map(|test| {
-        let cell = unless_stalled(&test.outcome, Some(it.claim_of(test)), stalls(test));
-        if matches!(cell.short.signal, Some(Signal::Fail | Signal::Warn)) || !is_too_slow(it, test) {
-            return cell;
+    let mut cells = vec![reworded(baseline, &assessment.baseline.outcome)];
+    for test in &assessment.faults {
+        let is_stalled = test.result.liveness_failures > 0
+            || matches!(assessment.stall(), Some(StallSource::Test(form)) if form.test() == test.test());
+        let mut cell = unless_stalled(&test.outcome, Some(assessment.claim_of(test)), is_stalled);
+        let shows_problem = matches!(cell.short.signal, Some(Signal::Fail | Signal::Warn));
+        if !shows_problem && is_too_slow(assessment, test) {
+            let meaning = "the outage exceeded your limit";
+            cell =
+                Cell { is_outage: true, ..Cell::new("TOO SLOW", Signal::Fail, "OUTAGE OVER LIMIT", meaning) };
         }
-        let meaning = "the outage exceeded your limit";
-        Cell { is_outage: true, ..Cell::new("TOO SLOW", Signal::Fail, "OUTAGE OVER LIMIT", meaning) }
-    });
-    let search = unless_stalled(&it.other_faults(), None, matches!(it.stall(), Some(StallSource::Search(_))));
-    let cells = [baseline].into_iter().chain(faults).chain([search]);
-    let outcomes = [&it.baseline].into_iter().chain(&it.faults).map(|it| Some(&it.outcome)).chain([None]);
+        cells.push(reworded(cell, &test.outcome));
+    }
+    let has_search_stalled = matches!(assessment.stall(), Some(StallSource::Search(_)));
+    cells.push(unless_stalled(&assessment.other_faults(), None, has_search_stalled));
+    cells.push(proof_cell(&proof));
     cells
-        .zip(outcomes)
-        .map(|(cell, outcome)| if it.design.has_lock() { cell } else { without_lock(cell, outcome) })
-        .chain([proof_cell(&proof)])
-        .collect()
 }
 
-fn is_too_slow(of: &Assessment, test: &FaultTest) -> bool {
-    let mut outages = of.outages().into_iter();
-    // These have rows of their own, and involve no failover.
-    let is_failover = |it: ServerLoss| it.fate == Fate::Dies && it.victim != Victim::Only;
+/// Returns `true` if some form of a test, such as one with other timing, has an outage above the team's limit.
+fn is_too_slow(assessment: &Assessment, test: &FaultTest) -> bool {
+    let mut outages = assessment.outages().into_iter();
+    // A restart and the death of the only server have rows of their own, and involve no failover.
+    let is_failover = |loss: ServerLoss| loss.fate == Fate::Dies && loss.victim != Victim::Only;
     let is_form = |form: &FaultTest| form.test() == test.test() && form.loss().is_none_or(is_failover);
-    outages.any(|(form, outage)| form.is_some_and(is_form) && of.design.is_exceeded_by(outage))
+    outages.any(|(form, outage)| form.is_some_and(is_form) && assessment.design.is_exceeded_by(outage))
 }
 
 /// Rewords a cell for a design that has neither holders nor lock servers.
-fn without_lock(cell: Cell, outcome: Option<&Outcome>) -> Cell {
+fn without_lock(cell: Cell, outcome: &Outcome) -> Cell {
     match outcome {
-        Some(Outcome::Inapplicable(_)) => Cell {
+        Outcome::Inapplicable(_) => Cell {
             short: Label::new("no server", None),
             long: "not applicable",
             meaning: "there is no lock server to fail",
             ..cell
         },
-        Some(Outcome::Overlapped) if cell.short.signal == Some(Signal::Pass) => {
+        Outcome::Overlapped if cell.short.signal == Some(Signal::Pass) => {
             Cell { long: "jobs overlap, data safe", ..cell }
         }
         _ => cell,
     }
 }
 
+/// Formats the length of an outage. `None` is one that could not be measured.
 pub(crate) fn outage(outage: Option<Outage>) -> String {
     match outage {
         None => "unknown".to_owned(),
-        Some(it) if it.is_open => "unbounded".to_owned(),
-        Some(it) => unbroken(&long_time(it.ns)),
+        Some(Outage { is_open: true, .. }) => "unbounded".to_owned(),
+        Some(Outage { ns, .. }) => unbroken(&long_time(ns)),
     }
 }
 
 /// Returns the outages after a holder dies, a server dies and a server restarts.
-pub(crate) fn outages(of: &Assessment) -> [String; 3] {
-    if !of.makes_others_wait() {
+pub(crate) fn outages(assessment: &Assessment) -> [String; 3] {
+    if !assessment.makes_others_wait() {
         return ["not applicable"; 3].map(str::to_owned);
     }
-    let judged = |text: String, it: Outage| match of.design.is_exceeded_by(it) {
+    let judged = |text: String, length: Outage| match assessment.design.is_exceeded_by(length) {
         true => text + ", TOO LONG",
         false => text,
     };
-    let server = |fate| match of.server_outage(fate) {
+    let server = |fate| match assessment.server_outage(fate) {
         None => "not tested".to_owned(),
-        Some((test, it)) if test.loss() == Some(ServerLoss::TOTAL) => {
+        Some((test, length)) if test.loss() == Some(ServerLoss::TOTAL) => {
             let text = "until replaced".to_owned();
-            if of.conditions().contains(&Condition::NoServerLoss) { text } else { judged(text, it) }
+            let is_exempt = assessment.conditions().contains(&Condition::NoServerLoss);
+            if is_exempt { text } else { judged(text, length) }
         }
-        Some((test, it)) if !it.is_open && test.cut_off_outage_ns().is_some() => {
-            judged(format!("over {}", outage(Some(it))), it)
+        Some((test, length)) if !length.is_open && test.cut_off_outage_ns().is_some() => {
+            judged(format!("over {}", outage(Some(length))), length)
         }
-        Some((_, it)) => judged(outage(Some(it)), it),
+        Some((_, length)) => judged(outage(Some(length)), length),
     };
-    let holder = of.outage.map_or(outage(None), |it| judged(outage(Some(it)), it));
+    let holder = assessment.outage.map_or(outage(None), |length| judged(outage(Some(length)), length));
     [holder, server(Fate::Dies), server(Fate::Restarts)]
 }
 
 /// Describes the lease, the client's behaviour, the team's other settings and the fence.
 pub(crate) fn description(assessment: &Assessment) -> String {
-    let pause = tested_pause(assessment).map(|it| format!(" Tested with pauses of {it}."));
+    let pause = tested_pause(assessment).map(|length| format!(" Tested with pauses of {length}."));
     describe(&assessment.design, assessment.lease_ns as i64) + &pause.unwrap_or_default()
 }
 
 /// Returns the length of the pause, which is fitted to the design, or `None` if no holder was paused.
 pub(crate) fn tested_pause(assessment: &Assessment) -> Option<String> {
-    let has_fired = |it: &FaultTest| it.result.faults.iter().any(|fault| fault.runs > 0);
-    let test = assessment.faults.iter().find(|it| it.test() == Test::Pause && has_fired(it))?;
+    let has_fired = |test: &FaultTest| test.result.faults.iter().any(|fault| fault.runs > 0);
+    let test = assessment.faults.iter().find(|test| test.test() == Test::Pause && has_fired(test))?;
     let pause = test.scenario.parameters_of(test.result.row.lock).get("pause")?;
     Some(with_units(&pause.span.in_prose(Kind::Duration)))
 }
@@ -338,6 +352,7 @@ pub(crate) fn describe(design: &Design, granted_ns: i64) -> String {
     };
     let check = if design.lacks_check() { "no check that the lock is still held".to_owned() } else { check };
     let ignored = design.ignored_settings();
+    // The lease has its own clause, and a setting without effect is listed among the caveats.
     let is_shown =
         |flag: &String| !flag.starts_with("lease=") && ignored.iter().all(|(other, _)| other != flag);
     let settings = design.settings().into_iter().filter(is_shown);
@@ -360,7 +375,7 @@ impl Summary<'_> {
     /// Returns the columns of the table. A restart is not called a failover.
     pub(crate) fn header(&self) -> [&'static str; 10] {
         let mut header = HEADER;
-        if self.reviews.iter().flat_map(rows).any(|(_, it)| shows_restart(it)) {
+        if self.reviews.iter().flat_map(rows).any(|(_, assessment)| shows_restart(assessment)) {
             header[FAILOVER] = "failover (restart if no replica)";
         }
         header
@@ -368,8 +383,8 @@ impl Summary<'_> {
 
     /// Explains the short cells that the table has.
     pub(crate) fn legend(&self) -> String {
-        let shown = self.reviews.iter().flat_map(rows).flat_map(|(_, it)| cells(it));
-        let used = crate::grouping::group(shown.map(|it| ((it.short.text, it.meaning), ())));
+        let shown = self.reviews.iter().flat_map(rows).flat_map(|(_, assessment)| cells(assessment));
+        let used = crate::grouping::group(shown.map(|cell| ((cell.short.text, cell.meaning), ())));
         String::from_iter(used.iter().map(|((text, meaning), _)| format!("{}: {meaning}. ", unbroken(text))))
             + "outage: the longest wait after the holder's host dies. server dies, server restarts: the longest wait \
                after that happens to one lock server."

@@ -1,4 +1,8 @@
-//! The default output of `scenario`: the story of one run, a small table and the conclusion.
+//! The default output of `fencepost scenario`: one screen with the story of one run, a small table and the conclusion.
+//!
+//! `example` chooses the run, `table` counts the anomalies, and `advice` says what each failing lock needs. With
+//! `--set`, the table of `comparison` shows what the settings changed instead. The four *headline* scenarios show only
+//! the locks of their `lineup`. The full tables are in `terminal::summary`.
 
 mod advice;
 mod comparison;
@@ -12,7 +16,7 @@ use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::internal::comparison::Comparison;
 use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::verdict::{LockVerdict, Verdicts};
-use fencepost_scenarios::{Results, Scenario};
+use fencepost_scenarios::{Results, RowResult, Scenario};
 
 use crate::conclusion::{CleanNote, clean_notes, warnings, workload_in_brief};
 use crate::document::Block;
@@ -32,7 +36,7 @@ const SCREEN_LINES: usize = 40;
 pub struct Brief<'a> {
     scenario: &'a Scenario,
     results: &'a Results,
-    /// The same runs without `--set`, if there is one.
+    /// The comparison with the same runs without `--set`, or `None` if nothing was set.
     change: Option<&'a Comparison>,
     verdicts: Verdicts<'a>,
     /// The locks of the workload that has the table.
@@ -43,7 +47,8 @@ pub struct Brief<'a> {
 }
 
 impl<'a> Brief<'a> {
-    /// Returns the runs that the screen needs. A headline scenario has many more, which it shows only if they are named.
+    /// Returns the runs that the screen needs. A headline scenario has many more, which it shows only if they are
+    /// named.
     pub fn selection(scenario: &Scenario, wanted: &RowFilter, all: &Selection) -> Selection {
         let Some(lineup) = Lineup::of(scenario) else { return all.clone() };
         let mut rows = all.rows.clone();
@@ -54,11 +59,14 @@ impl<'a> Brief<'a> {
             rows.sort_by_key(|(row, _)| position(row.lock));
         }
         if wanted.fences.is_empty() {
-            let first = rows.first().map(|(row, _)| row.workload);
+            // The screen has a table for one workload, and no column for a token check on writes alone.
+            let first_workload = rows.first().map(|(row, _)| row.workload);
             rows.retain(|(row, _)| {
-                row.fence != FenceMode::Write && (!wanted.workloads.is_empty() || Some(row.workload) == first)
+                let is_workload_shown = !wanted.workloads.is_empty() || Some(row.workload) == first_workload;
+                row.fence != FenceMode::Write && is_workload_shown
             });
         }
+        // With the same number of seeds in each row, the table can show totals.
         match rows.iter().map(|(_, seeds)| *seeds).min() {
             Some(seeds) => Selection { rows, first_seed: all.first_seed }.at_most(seeds),
             None => all.clone(),
@@ -73,15 +81,20 @@ impl<'a> Brief<'a> {
         change: Option<&'a Comparison>,
     ) -> Self {
         let verdicts = Verdicts::of(scenario, results);
-        let own = change.map(comparison::own);
-        let by_workload = workloads(results).into_iter().map(|workload| verdicts.of_workload(workload));
-        let mut locks = match own {
-            Some(own) => verdicts.of_workload(own.row.workload),
-            None => by_workload
+        let locks = match change.map(comparison::own) {
+            // With `--set`, the screen is about the one lock that was compared.
+            Some(compared) => {
+                let mut locks = verdicts.of_workload(compared.row.workload);
+                locks.retain(|verdict| verdict.lock == compared.row.lock);
+                locks
+            }
+            // Otherwise it is about the first workload with wrong data, or else the first.
+            None => workloads(results)
+                .into_iter()
+                .map(|workload| verdicts.of_workload(workload))
                 .min_by_key(|locks| !locks.iter().any(LockVerdict::has_wrong_data))
                 .unwrap_or_default(),
         };
-        locks.retain(|lock| own.is_none_or(|own| own.row.lock == lock.lock));
         // A token check on writes alone is never advised, so it needs a column only if it was asked for or fails alone.
         let shows_write = !wanted.fences.is_empty()
             || scenario.fences.is_some()
@@ -101,7 +114,10 @@ impl<'a> Brief<'a> {
         let lineup = self.unchanged_lineup();
         let title = self.change.map_or_else(|| scenario.title().to_string(), |change| change.title.clone());
         let mut head = vec![Block::Title(with_units(&format!("{}: {title}", scenario.name)))];
-        head.extend(summary::lines(injected(scenario, results)).into_iter().filter(|_| lineup.is_none()));
+        // A lineup states its conditions under the table instead.
+        if lineup.is_none() {
+            head.extend(summary::lines(injected(scenario, results)));
+        }
         let table = match self.change {
             Some(change) => comparison::blocks(scenario, change),
             None => self.table(lineup),
@@ -119,13 +135,17 @@ impl<'a> Brief<'a> {
             sections.retain(|blocks| !blocks.is_empty());
             render(&sections.join(&Block::Gap), view.width, view.colour)
         };
-        // The answer to `--set` is its table, so the story gives way.
-        let shorter = self.example.iter().map(|example| example.versions[1].clone()).chain([Vec::new()]);
-        let mut screens = [self.story()].into_iter().chain(shorter).map(screen);
-        let fitting = screens.find(|text| self.change.is_none() || text.lines().count() <= SCREEN_LINES);
-        fitting.unwrap_or_else(|| screen(Vec::new()))
+        let whole = screen(self.story());
+        // The answer to `--set` is its table, so there the story gives way: it is shortened, or else dropped.
+        let fits = |text: &String| text.lines().count() <= SCREEN_LINES;
+        if self.change.is_none() || fits(&whole) {
+            return whole;
+        }
+        let shortened = self.example.as_ref().map(|example| screen(example.short_story.clone()));
+        shortened.filter(fits).unwrap_or_else(|| screen(Vec::new()))
     }
 
+    /// Returns the table of anomalies, with the lineup's conditions and the definitions of the fences beneath it.
     fn table(&self, lineup: Option<&Lineup>) -> Vec<Block> {
         let conditions = lineup.map(|lineup| format!("Every run has the fault. {}", lineup.conditions));
         let defines_fences = self.example.as_ref().is_some_and(|example| example.defines_fences);
@@ -136,6 +156,7 @@ impl<'a> Brief<'a> {
             .collect()
     }
 
+    /// Suggests the replay of the example run. `has_story` says whether the screen has room for its story.
     fn next_step(&self, program: &Program, has_story: bool) -> Vec<Block> {
         let Some(Example { row, seed, finding, .. }) = self.example else { return Vec::new() };
         let run = if has_story { "the run above" } else { "one run" };
@@ -163,25 +184,25 @@ impl<'a> Brief<'a> {
 
     fn story(&self) -> Vec<Block> {
         match &self.example {
-            Some(example) => example.versions[0].clone(),
+            Some(example) => example.story.clone(),
             None => vec![Block::text(
                 "There is no story, because no client obtained the lock and no fault fired.",
             )],
         }
     }
 
-    /// Returns the lineup if its conditions describe these runs.
+    /// Returns the lineup if its conditions describe these runs: the scenario and its locks are unchanged, and each
+    /// fault fired in every run.
     fn unchanged_lineup(&self) -> Option<&'static Lineup> {
-        let has_fired = self
-            .results
-            .rows
-            .iter()
-            .all(|row| row.faults.iter().all(|fault| !fault.applies || fault.runs == row.seeds));
+        let always_fired =
+            |row: &RowResult| row.faults.iter().all(|fault| !fault.applies || fault.runs == row.seeds);
+        let has_fired = self.results.rows.iter().all(always_fired);
         let names = || self.locks.iter().map(|verdict| verdict.lock.name);
         Lineup::of(self.scenario)
             .filter(|lineup| !self.scenario.is_modified() && has_fired && names().eq(lineup.locks))
     }
 
+    /// Returns the text under the table: what the failing locks need, why the others are clean, and further facts.
     fn conclusion(&self, lineup: Option<&Lineup>, program: &Program) -> Vec<Block> {
         let Brief { scenario, results, ref verdicts, ref locks, .. } = *self;
         if self.change.is_some() {
@@ -202,11 +223,11 @@ impl<'a> Brief<'a> {
         match lineup.and_then(|_| advice::linearizability(locks)) {
             Some(sentences) if locks.iter().all(|lock| !lock.stalls) => facts.push(sentences),
             _ => {
-                // The table has a column for the cost that the scenario is about.
-                let costs = summary::costs(scenario, results)
-                    .into_iter()
-                    .filter(|_| scenario.focus().count.is_none());
-                facts.extend(warnings(results, verdicts).into_iter().chain(costs))
+                facts.extend(warnings(results, verdicts));
+                // If the scenario names the count that it is about, the table has a column for that cost.
+                if scenario.focus().count.is_none() {
+                    facts.extend(summary::costs(scenario, results));
+                }
             }
         }
         let clean = clean_notes(scenario, results, verdicts, program);

@@ -1,4 +1,7 @@
-//! Words the claim of a row, for any medium.
+//! Words what the runs of one row (a lock, fence and workload) say about the data, for the terminal and the HTML page.
+//!
+//! The [`Claim`] is that the design fails, withstands the fault, was not tested, or merely showed no failure. The
+//! [`Basis`] is the reason for that claim.
 
 use fencepost_scenarios::verdict::{Basis, Claim};
 

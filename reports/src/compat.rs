@@ -1,4 +1,5 @@
-//! Deprecated modules, re-exported at their original paths.
+//! Deprecated modules at their original paths, because a released public name must keep working. New code uses the
+//! replacement that each one's note names.
 #![allow(deprecated)]
 
 #[doc(hidden)]
@@ -30,7 +31,7 @@ pub mod narration {
         pub fn new(header: &Header, entries: &[Entry], analysis: &Analysis) -> Narration {
             // This signature does not name the workload, so infer it from the operations.
             let charges =
-                entries.iter().any(|it| matches!(&it.event, Event::Invoke(op) if op.f == F::Charge));
+                entries.iter().any(|entry| matches!(&entry.event, Event::Invoke(op) if op.f == F::Charge));
             let name = if charges { "invoice" } else { "ledger" };
             let workload = fencepost_models::catalogue::workload(name).expect("the workload is built in");
             Narration(Story::new(workload, header, entries, analysis))

@@ -1,11 +1,13 @@
-//! The parts from which each command builds its report, whatever the format. Text in them is plain: [`render`](crate::render)
-//! escapes it, so that no builder can forget to.
+//! The parts from which each command builds its report, whatever the format. Text in them is plain:
+//! [`render`](crate::render) escapes it, so that no builder can forget to.
 
-use std::time::Duration;
+mod test_suite;
 
 use crate::signal::{Label, Signal};
 use crate::story::Step;
 use crate::story::wording::instant;
+
+pub(crate) use test_suite::{Problem, TestStatus, TestSuite};
 
 /// A label and its sentences. One without a sentence is left out.
 pub(crate) type Term = (&'static str, Vec<String>);
@@ -155,16 +157,21 @@ impl Grid {
 
     /// Returns an ordinary table, for a format that has no limit on its width.
     pub(crate) fn flattened(&self) -> Block {
-        let numbers =
-            self.groups.iter().flat_map(|(group, columns)| columns.iter().map(move |it| (*group, it)));
-        let columns =
-            Vec::from_iter([("", &self.names)].into_iter().chain(numbers).chain([("", &self.remarks)]));
-        let header = columns.iter().map(|(group, it)| format!("{group} {}", it.title).trim().to_owned());
-        let row = |index: usize| Row::from_iter(columns.iter().map(|(_, it)| it.cells[index].clone()));
+        // Each column comes with the title of its group, which prefixes its own.
+        let mut columns = vec![("", &self.names)];
+        for (group, members) in &self.groups {
+            columns.extend(members.iter().map(|column| (*group, column)));
+        }
+        columns.push(("", &self.remarks));
+        let header =
+            columns.iter().map(|(group, column)| format!("{group} {}", column.title).trim().to_owned());
+        let row =
+            |index: usize| Row::from_iter(columns.iter().map(|(_, column)| column.cells[index].clone()));
         Block::table(&self.title, &Vec::from_iter(header), (0..self.names.cells.len()).map(row))
     }
 }
 
+/// One row of a [`Table`].
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Row {
     pub(crate) cells: Vec<Label>,
@@ -203,6 +210,7 @@ impl Block {
         Block::led(String::new(), text)
     }
 
+    /// Returns a paragraph that opens with an emphasised `lead`.
     pub(crate) fn led(lead: impl Into<Label>, text: impl Into<String>) -> Block {
         Block::Paragraph { lead: lead.into(), text: text.into() }
     }
@@ -215,6 +223,7 @@ impl Block {
         texts.into_iter().map(Block::line).collect()
     }
 
+    /// Returns a line with these blocks nested beneath it.
     pub(crate) fn outline(text: impl Into<Label>, blocks: impl IntoIterator<Item = Block>) -> Block {
         Block::Line(vec![text.into()], blocks.into_iter().collect())
     }
@@ -231,7 +240,10 @@ impl Block {
 
     /// Returns a list with one paragraph for each item.
     pub(crate) fn bullets(items: impl IntoIterator<Item = String>) -> Block {
-        Block::List { is_numbered: false, items: items.into_iter().map(|it| vec![Block::text(it)]).collect() }
+        Block::List {
+            is_numbered: false,
+            items: items.into_iter().map(|text| vec![Block::text(text)]).collect(),
+        }
     }
 
     pub(crate) fn table(
@@ -239,7 +251,7 @@ impl Block {
         header: &[impl AsRef<str>],
         rows: impl IntoIterator<Item = Row>,
     ) -> Block {
-        let header = header.iter().map(|it| it.as_ref().to_owned()).collect();
+        let header = header.iter().map(|title| title.as_ref().to_owned()).collect();
         Block::Table(Table {
             label: label.into(),
             header,
@@ -256,15 +268,20 @@ impl Block {
 
     /// Returns a narrative as plain steps, for a format that has no layout of its own for one.
     pub(crate) fn plain_steps(steps: &[Step]) -> Block {
-        let cells = |it: &Step| {
-            [instant(it.time_ns), it.actor.clone(), it.text.clone(), it.note.clone().unwrap_or_default()]
+        let cells = |step: &Step| {
+            [
+                instant(step.time_ns),
+                step.actor.clone(),
+                step.text.clone(),
+                step.note.clone().unwrap_or_default(),
+            ]
         };
         Block::Steps(steps.iter().map(cells).collect())
     }
 
     /// Returns one group of a catalogue as a table, for a format that has no layout of its own for one.
     pub(crate) fn plain_catalogue((title, entries): &(String, Vec<CatalogueEntry>)) -> Block {
-        let row = |it: &CatalogueEntry| Row::from_iter([it.name.clone(), it.paragraphs.join(" ")]);
+        let row = |entry: &CatalogueEntry| Row::from_iter([entry.name.clone(), entry.paragraphs.join(" ")]);
         Block::table(title, &[title.as_str(), "Description"], entries.iter().map(row))
     }
 
@@ -279,75 +296,5 @@ impl Block {
     /// Returns the scenario file that the commands beside it need.
     pub(crate) fn scenario_file(path: &str, text: &str) -> Block {
         Block::details("Scenario file for these commands", path, vec![Block::code("toml", text)])
-    }
-}
-
-/// The test cases of one subject, such as a scenario or a design.
-#[derive(Clone, Debug)]
-pub(crate) struct TestSuite {
-    pub(crate) name: String,
-    /// The name by which a CI server tracks the cases from one build to the next.
-    pub(crate) class: String,
-    pub(crate) elapsed: Option<Duration>,
-    pub(crate) properties: Vec<(&'static str, String)>,
-    pub(crate) cases: Vec<(String, TestStatus)>,
-}
-
-impl TestSuite {
-    pub(crate) fn new(name: impl Into<String>) -> TestSuite {
-        let name = name.into();
-        TestSuite { class: name.clone(), name, elapsed: None, properties: Vec::new(), cases: Vec::new() }
-    }
-
-    pub(crate) fn add(&mut self, case: impl Into<String>, status: TestStatus) {
-        self.cases.push((case.into(), status));
-    }
-}
-
-/// The result of a test case.
-#[derive(Clone, Debug)]
-pub(crate) enum TestStatus {
-    /// It passed, with a remark if the pass has conditions.
-    Passed(Option<String>),
-    /// It was not judged, for this reason.
-    Skipped(String),
-    /// The subject failed the test.
-    Failed(Problem),
-    /// The test could not be carried out.
-    Error(Problem),
-}
-
-/// The reason why a test case did not pass.
-#[derive(Clone, Debug)]
-pub(crate) struct Problem {
-    /// A category such as `safety`.
-    pub(crate) kind: String,
-    pub(crate) message: String,
-    pub(crate) details: Option<String>,
-    /// The source file and the line at which it lies.
-    pub(crate) line: Option<(String, usize)>,
-}
-
-impl Problem {
-    pub(crate) fn new(kind: &str, message: impl Into<String>, details: Option<String>) -> Problem {
-        Problem { kind: kind.to_owned(), message: message.into(), details, line: None }
-    }
-}
-
-impl TestStatus {
-    pub(crate) const PASSED: TestStatus = TestStatus::Passed(None);
-
-    pub(crate) fn skipped(reason: impl Into<String>) -> TestStatus {
-        TestStatus::Skipped(reason.into())
-    }
-
-    /// Returns an error whose message is the first line of `text`.
-    pub(crate) fn error(kind: &str, text: &str) -> TestStatus {
-        let first = text.lines().next().unwrap_or_default();
-        TestStatus::Error(Problem::new(
-            kind,
-            first.strip_prefix("error: ").unwrap_or(first),
-            Some(text.to_owned()),
-        ))
     }
 }

@@ -1,4 +1,9 @@
-//! Labels and legends of the matrix, shared by the terminal and HTML views.
+//! The content of `fencepost matrix`, shared by the terminal and HTML views.
+//!
+//! The matrix runs each lock under each class of fault. The *fault table* shows the weakest fence that protects the
+//! data in each case. The *ratings* say whether a lock is fit as an efficiency lock, which only saves duplicate work,
+//! and as a correctness lock, which protects data. The *costs* compare the locks' latency and their wait for a dead
+//! holder.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::Verdict;
@@ -47,7 +52,8 @@ const IN_COMMON: [&str; 7] = [
     "The dead-holder wait of each lock is",
 ];
 
-/// Returns the legend of the ratings and costs for a budget of duplicate jobs. `lost` is the text of a cell without a remedy.
+/// Returns the legend of the ratings and costs for a budget of duplicate jobs. `lost` is the text of a cell without a
+/// remedy.
 pub(crate) fn columns(duplicates_max: u64, lost: &str) -> String {
     COLUMN_LEGEND.replace("{max}", &duplicates_max.to_string()).replace("{lost}", lost)
 }
@@ -79,12 +85,13 @@ pub(crate) fn answer(matrix: &Matrix) -> Label {
         }
         Some(_) => format!("{} with fencing tokens on reads and writes", either(locks)),
     };
-    let signal = match fits.iter().any(Fit::needs_fence) {
-        _ if options.is_empty() && fits.iter().any(|it| it.loses_data() || it.fails_without_fault()) => {
-            Signal::Fail
-        }
-        true => Signal::Warn,
-        false => Signal::Unknown,
+    let signal = if options.is_empty() && fits.iter().any(|fit| fit.loses_data() || fit.fails_without_fault())
+    {
+        Signal::Fail
+    } else if fits.iter().any(Fit::needs_fence) {
+        Signal::Warn
+    } else {
+        Signal::Unknown
     };
     let text = match options.len() {
         0 if fits.iter().any(Fit::is_recommended) => {
@@ -122,7 +129,7 @@ pub(crate) fn fault_lines(matrix: &Matrix) -> Vec<FaultLine<'_>> {
     for fit in matrix.fits() {
         for (heading, is_unchecked) in [(fit.lock.name, false), ("\u{a0}\u{a0}no deadline check", true)] {
             let searches = FAMILIES.iter().map(|family| matrix.search(fit.lock, family, is_unchecked));
-            if !is_unchecked || searches.clone().any(|it| it.is_some()) {
+            if !is_unchecked || searches.clone().any(|search| search.is_some()) {
                 let cells = searches.map(|search| (cell_label(search, matrix), search));
                 lines.push((heading, cells.collect()));
             }
@@ -153,7 +160,8 @@ fn cell_label(search: Option<&Search>, matrix: &Matrix) -> Label {
 /// Returns a lock's cells for the columns of [`FITNESS`].
 pub(crate) fn fitness(fit: &Fit, cost: &Cost, duplicates_max: u64) -> [Label; 7] {
     let plain = |text: String| Label::new(text, None);
-    let number = |number: Option<u64>| plain(number.map_or_else(|| "-".to_owned(), |it| it.to_string()));
+    let number =
+        |number: Option<u64>| plain(number.map_or_else(|| "-".to_owned(), |count| count.to_string()));
     let data = match (fit.is_for_correctness(), fit.fence()) {
         _ if fit.fails_without_fault() => Label::new("fails with no fault", Signal::Fail),
         (true, Some(fence)) => Label::new(format!("proved with {}", fence_label(fence)), Signal::Pass),
@@ -198,6 +206,8 @@ pub(crate) fn advice(matrix: &Matrix, duplicates_max: u64) -> Vec<(String, Label
     all
 }
 
+/// Returns a sentence with a leading space on whether the results of these locks support a recommendation, or nothing
+/// if there are no such locks.
 fn evidence(advice: &Advice, fits: &[Fit], duplicates_max: u64) -> Label {
     let against = fits.iter().filter(|fit| !advice.is_borne_out_by(fit, duplicates_max));
     let against: Vec<&str> = against.map(|fit| fit.lock.name).collect();
@@ -215,20 +225,23 @@ pub(crate) fn ratings(matrix: &Matrix, duplicates_max: u64, columns: &[usize]) -
     let fits = matrix.fits();
     let rows =
         Vec::from_iter(fits.iter().zip(&matrix.costs).map(|(fit, cost)| fitness(fit, cost, duplicates_max)));
-    let real_locks = Vec::from_iter(rows.iter().zip(&fits).filter(|(_, fit)| !fit.lock.is_unlocked()));
+    let real_locks = rows.iter().zip(&fits).filter(|(_, fit)| !fit.lock.is_unlocked());
+    let real_locks = Vec::from_iter(real_locks.map(|(cells, _)| cells));
+    // The first column has the names, and is always shown.
     let (mut shown, mut sentences) = (vec![0], Vec::new());
     for &column in columns {
-        match &real_locks[..] {
-            [(first, _), others @ ..]
-                if !others.is_empty() && others.iter().all(|(cells, _)| cells[column] == first[column]) =>
-            {
-                sentences.push(format!("{} {}.", IN_COMMON[column], first[column].text));
-                // Working without a lock has no costs, but it does have ratings.
-                let unlocked = rows.iter().map(|cells| &cells[column]).find(|cell| **cell != first[column]);
-                let rating = unlocked.filter(|cell| cell.signal.is_some());
-                sentences.extend(rating.map(|cell| format!("Without a lock, it is: {}.", cell.text)));
-            }
-            _ => shown.push(column),
+        let is_uniform =
+            real_locks.len() > 1 && real_locks.iter().all(|cells| cells[column] == real_locks[0][column]);
+        if !is_uniform {
+            shown.push(column);
+            continue;
+        }
+        let common = &real_locks[0][column];
+        sentences.push(format!("{} {}.", IN_COMMON[column], common.text));
+        // Only the unlocked baseline can differ. It has no costs, but it does have ratings, whose cells have a signal.
+        let unlocked = rows.iter().map(|cells| &cells[column]).find(|cell| *cell != common);
+        if let Some(rating) = unlocked.filter(|cell| cell.signal.is_some()) {
+            sentences.push(format!("Without a lock, it is: {}.", rating.text));
         }
     }
     let header = Vec::from_iter(shown.iter().map(|&column| FITNESS[column]));

@@ -1,4 +1,8 @@
 //! The sentences that describe a hunt, shared by the terminal, HTML and JUnit views.
+//!
+//! A hunt searches for faults that break a lock. Each finding is a *defect* of this lock, or *inherent* in any correct
+//! lock of its kind. A hunt without findings reports its coverage instead, since it proves nothing. Part of the search
+//! is systematic: it tries each *placement* of one or two faults in a run.
 
 use std::path::Path;
 
@@ -18,15 +22,22 @@ pub(crate) fn title(report: &Report) -> String {
 }
 
 pub(crate) fn subject(report: &Report) -> String {
-    let it = &report.settings;
+    let settings = &report.settings;
     let shard =
         if report.shard == Shard::WHOLE { String::new() } else { format!(", shard {}", report.shard) };
-    format!("{}, fence {}, workload {}{shard}", it.lock, label_of_fence(&it.fence), it.workload)
+    format!(
+        "{}, fence {}, workload {}{shard}",
+        settings.lock,
+        label_of_fence(&settings.fence),
+        settings.workload
+    )
 }
 
+/// States the result of a hunt. One without findings passes only if it was neither interrupted nor too short.
 pub(crate) fn verdict(report: &Report) -> Label {
     let (property, coverage) = (report.settings.property.phrase(), &report.coverage);
-    let errors = report.findings.iter().filter(|it| it.counterexample.error.is_some()).count() as u64;
+    let errors =
+        report.findings.iter().filter(|finding| finding.counterexample.error.is_some()).count() as u64;
     let runs = counted(coverage.runs, "run");
     let (text, signal) = match report.claim() {
         Claim::Fails => {
@@ -49,7 +60,7 @@ pub(crate) fn verdict(report: &Report) -> Label {
             };
             let judged = counted(coverage.runs_judged, "run");
             let found = if report.settings.defects_only { "No defect violated" } else { "No violation of" };
-            let limits = inherent_runs(report).map(|it| format!(" {it}")).unwrap_or_default();
+            let limits = inherent_runs(report).map(|warning| format!(" {warning}")).unwrap_or_default();
             (
                 format!("{found} {property} in {judged} with faults. This is not a proof.{limits}{scope}"),
                 signal,
@@ -59,9 +70,10 @@ pub(crate) fn verdict(report: &Report) -> Label {
     Label::new(if report.complete { text } else { format!("Interrupted. {text}") }, signal)
 }
 
-/// Says how many of the findings are defects, as a sentence with a leading space. Earlier releases did not record it.
+/// Says how many of the findings are defects, as a sentence with a leading space. Returns nothing for a saved report
+/// that does not record their natures.
 fn natures(report: &Report) -> String {
-    let count = |nature| report.findings.iter().filter(|it| it.nature == Some(nature)).count();
+    let count = |nature| report.findings.iter().filter(|finding| finding.nature == Some(nature)).count();
     let inherent = "a correct lock of this kind fails in the same way";
     match (count(Nature::Defect), count(Nature::Inherent)) {
         (0, 0) => String::new(),
@@ -78,7 +90,10 @@ fn natures(report: &Report) -> String {
 
 /// Warns that a lock without a defect is still not safe.
 fn inherent_runs(report: &Report) -> Option<String> {
-    let runs = Some(report.coverage.runs_inherent).filter(|it| *it > 0)?;
+    let runs = report.coverage.runs_inherent;
+    if runs == 0 {
+        return None;
+    }
     Some(format!(
         "In {}, the lock failed as a correct one does. To see whether your data survives that, hunt without --defects-only.",
         counted(runs, "run")
@@ -112,7 +127,7 @@ pub(crate) fn details(finding: &Finding) -> Vec<String> {
     let first = grouped(finding.first_trial.saturating_add(1));
     let frequency = format!("seen in {}, first in trial {first}{state}", counted(finding.runs, "run"));
     let check = finding.counterexample.check.as_deref().and_then(Check::named);
-    let advice = check.map(|it| format!("usual repair ({}): {}", it.name(), it.repair()));
+    let advice = check.map(|check| format!("usual repair ({}): {}", check.name(), check.repair()));
     [schedule(&finding.counterexample), vec![frequency], Vec::from_iter(advice)].concat()
 }
 
@@ -140,9 +155,9 @@ pub(crate) fn other_models(report: &Report) -> Option<String> {
 }
 
 /// States what a complete systematic pass has covered.
-fn bound(report: &Report) -> String {
+fn systematic_extent(report: &Report) -> String {
     let settings = &report.settings;
-    let has = |kind: &str| settings.faults.iter().any(|it| it == kind);
+    let has = |kind: &str| settings.faults.iter().any(|tried| tried == kind);
     if report.coverage.placements_at_messages == 0 || !has("cut") || !has("hold-message") {
         return "Each kind of fault was tried alone.".to_owned();
     }
@@ -156,21 +171,22 @@ fn bound(report: &Report) -> String {
 
 /// Returns what was and was not tried, as labelled paragraphs.
 pub(crate) fn coverage(report: &Report) -> Vec<(&'static str, String)> {
-    let (it, settings) = (&report.coverage, &report.settings);
-    let unjudged = if it.runs_judged < it.runs {
+    let (coverage, settings) = (&report.coverage, &report.settings);
+    let unjudged = if coverage.runs_judged < coverage.runs {
         " In the others, no fault fired or too little work finished."
     } else {
         ""
     };
-    let steps = match it.placements_tried {
-        _ if it.placements == 0 || it.runs_judged == 0 => String::new(),
-        tried if tried >= it.placements => bound(report),
+    let steps = match coverage.placements_tried {
+        _ if coverage.placements == 0 || coverage.runs_judged == 0 => String::new(),
+        tried if tried >= coverage.placements => systematic_extent(report),
         tried => format!(
             "Trying the faults one by one at every step of a run is {}\u{a0}% complete.",
-            u128::from(tried) * 100 / u128::from(it.placements)
+            u128::from(tried) * 100 / u128::from(coverage.placements)
         ),
     };
-    let kinds = || settings.faults.iter().filter_map(|kind| Some((kind, *it.faults_fired.get(kind)?)));
+    // A kind of fault that has no target in this design has no count, and is in neither list.
+    let kinds = || settings.faults.iter().filter_map(|kind| Some((kind, *coverage.faults_fired.get(kind)?)));
     let fired = kinds()
         .filter(|(_, count)| *count > 0)
         .map(|(kind, count)| format!("{kind}\u{a0}{}", grouped(count)));
@@ -182,8 +198,8 @@ pub(crate) fn coverage(report: &Report) -> Vec<(&'static str, String)> {
             "runs",
             format!(
                 "{} of {} put the design to the test.{unjudged}",
-                grouped(it.runs_judged),
-                counted(it.runs, "run")
+                grouped(coverage.runs_judged),
+                counted(coverage.runs, "run")
             ),
         ),
         ("progress", steps),

@@ -1,4 +1,7 @@
-//! The limits of a run on real servers, which records neither the service's view nor the client's deadlines.
+//! Qualifies the results of a run on real servers: how certain a finding's blame is, and which errors the adapter
+//! reported.
+//!
+//! Unlike a simulation, such a run records neither the service's view nor the client's deadlines.
 
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, ClientBug};
@@ -13,6 +16,7 @@ const ERRORS_MAX: usize = 5;
 /// The strength of the evidence for a finding's blame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Certainty {
+    /// The history shows it: the run is simulated, or the blame needs neither of the missing records.
     Known,
     /// It rests on an estimated deadline.
     Estimated,
@@ -21,8 +25,9 @@ pub(crate) enum Certainty {
 }
 
 impl Certainty {
+    /// Rates the blame of a finding in this history.
     pub(crate) fn of(header: &Header, entries: &[Entry], finding: &Finding) -> Certainty {
-        let is_server = |node: &NodeId| header.workers.iter().all(|it| it.node != *node);
+        let is_server = |node: &NodeId| header.workers.iter().all(|worker| worker.node != *node);
         let upsets_service = |entry: &Entry| match &entry.event {
             Event::Nemesis(Nemesis::Cut { from, to }) => is_server(from) && is_server(to),
             Event::Nemesis(
@@ -33,13 +38,11 @@ impl Certainty {
             ) => is_server(node),
             _ => false,
         };
+        let had_server_fault =
+            || entries.iter().take_while(|entry| entry.index <= finding.index).any(upsets_service);
         match finding.blame {
             _ if !is_measured(header) => Certainty::Known,
-            Blame::Service(_)
-                if !entries.iter().take_while(|it| it.index <= finding.index).any(upsets_service) =>
-            {
-                Certainty::Undecided
-            }
+            Blame::Service(_) if !had_server_fault() => Certainty::Undecided,
             Blame::ClientBug {
                 bug: ClientBug::EndedAnothersTenure | ClientBug::ExtendedAnothersTenure,
                 ..
@@ -54,16 +57,17 @@ impl Certainty {
 pub(crate) fn adapter_errors(measurement: &Measurement) -> Vec<String> {
     let (shown, others) =
         measurement.adapter_errors.split_at(measurement.adapter_errors.len().min(ERRORS_MAX));
-    let lines = shown.iter().map(|it| {
-        let what = if it.outcome == "info" { "ended in an error" } else { "failed" };
-        let message = if it.message.is_empty() { "(no message)" } else { &it.message };
+    let lines = shown.iter().map(|error| {
+        // `info` is a history's word for an operation whose effect is unknown.
+        let what = if error.outcome == "info" { "ended in an error" } else { "failed" };
+        let message = if error.message.is_empty() { "(no message)" } else { &error.message };
         format!(
             "Adapter: `{}` {what} {} in {}: {message}",
-            it.op,
-            counted(it.count, "time"),
-            counted(it.runs, "run")
+            error.op,
+            counted(error.count, "time"),
+            counted(error.runs, "run")
         )
     });
-    let more = counted(others.iter().map(|it| it.count).sum(), "more error");
+    let more = counted(others.iter().map(|error| error.count).sum(), "more error");
     lines.chain((!others.is_empty()).then(|| format!("Adapter: {more}, which --json lists."))).collect()
 }

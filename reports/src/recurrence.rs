@@ -1,28 +1,32 @@
-//! States the result of the search for a failure that a file marks as fixed.
+//! States the result of the search for a failure that a scenario file marks as `fixed = true`.
+//!
+//! The file's own seeds may merely miss the failure after a change, so it is also sought in *nearby* runs, which have
+//! other seeds and varied faults.
 
 use fencepost_scenarios::internal::nearby_runs;
 use fencepost_scenarios::judge::{ExpectationSource, Failure};
-use fencepost_scenarios::{Results, RowResult, Scenario};
+use fencepost_scenarios::{Results, Scenario};
 
 use crate::numbers::grouped;
 
 /// Returns the sentence for a judged scenario, or `None` if nothing was searched or its own seeds decided.
 pub(crate) fn searched(scenario: &Scenario, results: &Results, failures: &[Failure]) -> Option<String> {
-    let mut failures = failures.iter().filter(|it| it.by == ExpectationSource::File).peekable();
-    let is_nearby = |failure: &Failure| {
-        let is_beyond = |row: &RowResult| failure.example.is_some_and(|it| it.seed >= row.seeds);
-        results.rows.iter().any(|row| row.row == failure.row && is_beyond(row))
-    };
-    let runs: u64 = results.rows.iter().map(|it| nearby_runs(scenario, it.row)).sum();
+    let runs: u64 = results.rows.iter().map(|result| nearby_runs(scenario, result.row)).sum();
     if runs == 0 || results.interrupted {
-        None
-    } else if failures.peek().is_none() {
-        let runs = grouped(runs);
-        Some(format!(
-            "The fixed failure did not recur in {runs} more runs with other seeds and varied faults."
-        ))
-    } else {
-        let text = "The failure is not fixed: the file's own seeds miss it, but a nearby run shows it.";
-        failures.any(is_nearby).then(|| text.to_owned())
+        return None;
     }
+    let unmet = Vec::from_iter(failures.iter().filter(|failure| failure.by == ExpectationSource::File));
+    if unmet.is_empty() {
+        let runs = grouped(runs);
+        return Some(format!(
+            "The fixed failure did not recur in {runs} more runs with other seeds and varied faults."
+        ));
+    }
+    // A nearby run has a seed beyond those of its row.
+    let is_nearby = |failure: &Failure| {
+        let Some(example) = failure.example else { return false };
+        results.rows.iter().any(|result| result.row == failure.row && example.seed >= result.seeds)
+    };
+    let text = "The failure is not fixed: the file's own seeds miss it, but a nearby run shows it.";
+    unmet.into_iter().any(is_nearby).then(|| text.to_owned())
 }

@@ -1,4 +1,4 @@
-//! The conclusion of the screen: what each failing lock needs.
+//! The conclusion of `scenario`'s default screen: what each failing lock needs, and whether the runs were linearizable.
 
 use fencepost_checker::analysis::Line;
 use fencepost_checker::history::FenceMode;
@@ -14,6 +14,7 @@ use crate::story::wording::{capitalised, enumeration};
 const TOKEN: FenceMode = FenceMode::ReadWrite;
 const VERSION: FenceMode = FenceMode::Cas;
 
+/// Lists locks as `a, b and c`.
 pub(super) fn names(locks: &[&str]) -> String {
     enumeration(&Vec::from_iter(locks.iter().map(|name| listed(&[name]))))
 }
@@ -24,27 +25,31 @@ pub(super) fn on_failures(
     shown: &[FenceMode],
     lineup: Option<&Lineup>,
 ) -> Vec<Block> {
-    let (mut fenced, mut rest, mut blocks) = (Vec::new(), Vec::new(), Vec::new());
+    let durability = lineup.and_then(|lineup| lineup.durability);
+    let (mut fenced, mut rest, mut durability_lines) = (Vec::new(), Vec::new(), Vec::new());
     for lock in locks {
-        match lineup.and_then(|lineup| lineup.durability) {
+        match durability {
             _ if lock.has_wrong_data() && lock.supports(VERSION) => fenced.push(lock),
-            Some((durability, _)) if lock.has_lost_commits() => blocks.push(Block::line(format!(
+            Some((durability, _)) if lock.has_lost_commits() => durability_lines.push(Block::line(format!(
                 "{} has the ledger on the failed server here. Whatever the lock or fence, data on that server needs {durability}.",
                 lock.lock.name
             ))),
             _ => rest.push(lock.clone()),
         }
     }
-    blocks.splice(..0, needs_fence(&fenced).into_iter().chain(takeaways(&rest)).map(Block::Title));
+    let mut blocks =
+        Vec::from_iter(needs_fence(&fenced).into_iter().chain(takeaways(&rest)).map(Block::Title));
+    blocks.extend(durability_lines);
+    // This table has no mark for a zero that is not guaranteed, so such fences are named.
     let is_chance = |fence: &FenceMode| {
         locks.iter().any(|lock| !lock.is_clean && lock.basis(*fence).claim() == Claim::NoneSeen)
     };
-    let lucky =
+    let unproven =
         Vec::from_iter(shown.iter().copied().filter(|fence| *fence != FenceMode::Off && is_chance(fence)));
-    if !lucky.is_empty() {
+    if !unproven.is_empty() {
         blocks.push(Block::line(format!(
             "No run failed with {}, but that may be chance.",
-            alternatives(&lucky)
+            alternatives(&unproven)
         )));
     }
     blocks
@@ -65,10 +70,9 @@ fn needs_fence(locks: &[&LockVerdict<'_>]) -> Option<String> {
     } else {
         format!(". Do not rely on tokens with {}.", names(&failing))
     };
-    let (need, all) = (
-        if locks.len() == 1 { "needs" } else { "need" },
-        Vec::from_iter(locks.iter().map(|verdict| verdict.lock.name)),
-    );
+    let need = if locks.len() == 1 { "needs" } else { "need" };
+    let all = Vec::from_iter(locks.iter().map(|verdict| verdict.lock.name));
+    // A lock's name keeps its case, but the baseline is described in words.
     let subject = if locks.first()?.is_baseline() { capitalised(&names(&all)) } else { names(&all) };
     Some(format!("{subject} {need} a fence. Check the version on each write{tokens}"))
 }
@@ -80,14 +84,14 @@ pub(super) fn linearizability(locks: &[LockVerdict<'_>]) -> Option<String> {
     let rows =
         |fence| locks.iter().map(|lock| lock.row(fence).filter(is_decided)).collect::<Option<Vec<_>>>();
     let (unfenced, fenced) = (rows(FenceMode::Off)?, rows(VERSION)?);
-    let those = |rows: &[&RowResult], is_wanted: fn(&RowResult) -> bool| {
+    let locks_where = |rows: &[&RowResult], is_wanted: fn(&RowResult) -> bool| {
         Vec::from_iter(rows.iter().filter(|row| is_wanted(row)).map(|result| result.row.lock.name))
     };
-    let exceptions = match &those(&fenced, |row| row.linearizability.ledger.illegal > 0)[..] {
+    let exceptions = match &locks_where(&fenced, |row| row.linearizability.ledger.illegal > 0)[..] {
         [] => String::new(),
         some => format!(" (all on {})", names(some)),
     };
-    let servers = match &those(&unfenced, |row| row.linearizability.lock.illegal == 0)[..] {
+    let servers = match &locks_where(&unfenced, |row| row.linearizability.lock.illegal == 0)[..] {
         [] => "No lock stayed linearizable.".to_owned(),
         all if all.len() == locks.len() => {
             "Every lock server stayed linearizable, which does not stop a stale holder.".to_owned()

@@ -1,4 +1,8 @@
-//! The table of what `--set` has changed, and the sentences that restate it.
+//! The table of what `scenario --set` has changed, and the sentences that restate it.
+//!
+//! Each [`Line`] is one experiment, run on the same seeds before and after the settings. The first is the scenario
+//! itself, and the others vary its fault to try to bring the failure back. The columns count the failing runs of the
+//! worst anomaly, and sometimes of a milder one.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::expectation::Count;
@@ -16,6 +20,11 @@ use crate::review::exact;
 use crate::signal::{Label, Signal};
 use crate::story::wording::{capitalised, enumeration};
 
+/// The positions of the two sides in [`Line::runs`].
+const BEFORE: usize = 0;
+const AFTER: usize = 1;
+
+/// The counts of jobs that were not done.
 const UNDONE: [Count; 3] = [Count::JobsMissed, Count::JobsGivenUp, Count::JobsUnfinished];
 
 /// Returns the table and the sentences on it.
@@ -28,66 +37,81 @@ pub(super) fn blocks(scenario: &Scenario, comparison: &Comparison) -> Vec<Block>
         _ => anomalies.iter().any(|anomaly| line.shows(*anomaly)),
     };
     let lines = Vec::from_iter(comparison.lines.iter().filter(is_telling));
-    let mut sentences =
-        Vec::from_iter(anomalies.iter().flat_map(|anomaly| restate(&lines, *anomaly, anomalies[0])));
     let proof = comparison.proof.as_ref().map(|(fence, theorem)| {
         let statement = theorem.statement(&grouped(theorem.states as u64), None);
         match *fence {
             FenceMode::Off => statement,
-            fence => format!("With {}: {statement}", check(fence)),
+            fence => format!("With {}: {statement}", fence_noun(fence)),
         }
     });
-    let is_proved = comparison.proof.as_ref().is_some_and(|(fence, _)| *fence == own(comparison).row.fence);
-    let is_stopped = |line: &&Line| line.runs(anomalies[0])[1] == Some(0) && line.shows(anomalies[0]);
-    if !is_proved
-        && (lines.iter().any(is_stopped) || lines.iter().all(|line| line.runs(anomalies[0])[1] == Some(0)))
-    {
-        sentences.push("A zero is no proof: `review` searches for other failures.".to_owned());
-    }
-    // If the scenario itself has no anomaly, its costs are the answer.
-    let own_line = &comparison.lines[0];
-    let costs = [outage(own_line), undone(own_line), focus(scenario, own_line)].into_iter().flatten();
-    let position = if own_line.shows(anomalies[0]) { sentences.len() } else { 0 };
-    sentences.splice(position..position, costs);
+    let summary = sentences(scenario, comparison, &lines, &anomalies).join(" ");
     let notes = proof.into_iter().chain(caveats(comparison, &lines)).map(Block::text);
-    let table = [grid(own(comparison), &lines, &anomalies), Block::Title(sentences.join(" "))];
+    let table = [grid(own(comparison), &lines, &anomalies), Block::Title(summary)];
     let Row { lock, fence, .. } = own(comparison).row;
-    let fence = if fence == FenceMode::Off { "no fence".to_owned() } else { check(fence) };
+    let fence = if fence == FenceMode::Off { "no fence".to_owned() } else { fence_noun(fence) };
     let subject = format!("Before and after --set, with {} and {fence}:", listed(&[lock.name]));
-    meanings(scenario).chain([subject]).map(Block::line).chain(table).chain(notes).collect()
+    meanings(scenario).into_iter().chain([subject]).map(Block::line).chain(table).chain(notes).collect()
+}
+
+/// Restates the shown `lines` of the table, and adds the costs that have changed. The worst of `anomalies` is the
+/// first.
+fn sentences(
+    scenario: &Scenario,
+    comparison: &Comparison,
+    lines: &[&Line],
+    anomalies: &[Anomaly],
+) -> Vec<String> {
+    let worst = anomalies[0];
+    let mut restated = Vec::from_iter(anomalies.iter().flat_map(|anomaly| restate(lines, *anomaly, worst)));
+    let is_proved = comparison.proof.as_ref().is_some_and(|(fence, _)| *fence == own(comparison).row.fence);
+    let is_zero_after = |line: &&Line| line.runs(worst)[AFTER] == Some(0);
+    // The table suggests safety if some failure has stopped, or if nothing fails at all.
+    let suggests_safety =
+        lines.iter().any(|line| is_zero_after(line) && line.shows(worst)) || lines.iter().all(is_zero_after);
+    if suggests_safety && !is_proved {
+        restated.push("A zero is no proof: `review` searches for other failures.".to_owned());
+    }
+    let own_line = &comparison.lines[0];
+    let costs = [outage_change(own_line), undone_change(own_line), focus_change(scenario, own_line)];
+    let costs = Vec::from_iter(costs.into_iter().flatten());
+    // If the scenario itself has no anomaly, its costs are the answer, and come first.
+    if own_line.shows(worst) { [restated, costs].concat() } else { [costs, restated].concat() }
 }
 
 /// Compares the longest waits for the lock, if one is long and at least twice the other. A wait need not fail a run.
-fn outage(line: &Line) -> Option<String> {
-    let sides = [line.before.as_ref()?, line.after.as_ref()?];
-    let [(old_ms, old), (new_ms, new)] = [longest(&[sides[0]])?, longest(&[sides[1]])?];
+fn outage_change(line: &Line) -> Option<String> {
+    let (before, after) = (line.before.as_ref()?, line.after.as_ref()?);
+    let ((old_ms, old), (new_ms, new)) = (longest(&[before])?, longest(&[after])?);
     let is_changed = old_ms.max(new_ms) >= 2 * old_ms.min(new_ms);
-    (is_changed && sides.into_iter().any(has_notable_outage))
+    (is_changed && (has_notable_outage(before) || has_notable_outage(after)))
         .then(|| format!("The longest outage in this scenario goes from {old} to {new}."))
 }
 
 /// Compares the jobs that were not done, since doing less can also hide a failure.
-fn undone(line: &Line) -> Option<String> {
+fn undone_change(line: &Line) -> Option<String> {
     let total = |result: &RowResult| UNDONE.map(|count| result.tally(count).total).iter().sum();
-    change("Jobs that are missed or left undone", [total(line.before.as_ref()?), total(line.after.as_ref()?)])
+    total_change(
+        "Jobs that are missed or left undone",
+        [total(line.before.as_ref()?), total(line.after.as_ref()?)],
+    )
 }
 
 /// Compares the count that the scenario is about, unless the table or another sentence has it.
-fn focus(scenario: &Scenario, line: &Line) -> Option<String> {
-    let is_told = |count: &Count| {
+fn focus_change(scenario: &Scenario, line: &Line) -> Option<String> {
+    let is_reported = |count: &Count| {
         UNDONE.contains(count)
             || matches!(
                 count,
                 Count::DoubleHolders | Count::LostDebits | Count::StuckMs | Count::JobsFinished
             )
     };
-    let count = scenario.focus().count.filter(|count| !is_told(count))?;
+    let count = scenario.focus().count.filter(|count| !is_reported(count))?;
     let totals = [line.before.as_ref()?, line.after.as_ref()?].map(|result| result.tally(count).total);
-    change(&capitalised(&count.name().replace('_', " ")), totals)
+    total_change(&capitalised(&count.name().replace('_', " ")), totals)
 }
 
 /// States two totals of the scenario's own runs, if one is at least twice the other.
-fn change(subject: &str, [old, new]: [u64; 2]) -> Option<String> {
+fn total_change(subject: &str, [old, new]: [u64; 2]) -> Option<String> {
     (old != new && old.max(new) >= 2 * old.min(new))
         .then(|| format!("{subject} in this scenario go from {} to {}.", grouped(old), grouped(new)))
 }
@@ -98,18 +122,22 @@ pub(super) fn own(comparison: &Comparison) -> &RowResult {
 }
 
 /// Says what each overridden parameter is, unless there are many.
-fn meanings(scenario: &Scenario) -> impl Iterator<Item = String> {
+fn meanings(scenario: &Scenario) -> Vec<String> {
     const EXPLAINED_MAX: usize = 2;
     let given = Vec::from_iter(scenario.parameters.iter().filter(|given| given.origin == Origin::Override));
-    let known = given.iter().filter_map(|given| Some(format!("{}: {}.", given.name, given.known()?.meaning)));
-    Vec::from_iter(known.filter(|_| given.len() <= EXPLAINED_MAX)).into_iter()
+    if given.len() > EXPLAINED_MAX {
+        return Vec::new();
+    }
+    given.iter().filter_map(|given| Some(format!("{}: {}.", given.name, given.known()?.meaning))).collect()
 }
 
+/// Returns the table, with a column before and one after the settings for each anomaly.
 fn grid(own: &RowResult, lines: &[&Line], anomalies: &[Anomaly]) -> Block {
+    // If all lines that ran have as many runs as the scenario, the title says so in place of a column.
     let is_uniform = lines.iter().all(|line| [0, own.seeds].contains(&line.seeds()));
     let column = |anomaly: Anomaly, side: usize| {
         let cell = |line: &&Line| match line.runs(anomaly)[side] {
-            None if side == 0 && line.before.is_none() => Label::from("-"),
+            None if side == BEFORE && line.before.is_none() => Label::from("-"),
             None => Label::new("untested", Signal::Unknown),
             Some(0) => Label::from("0"),
             Some(runs) => Label::new(
@@ -124,8 +152,9 @@ fn grid(own: &RowResult, lines: &[&Line], anomalies: &[Anomaly]) -> Block {
         Anomaly::DoubleHolder => "double holders",
         Anomaly::Stall => "stalled work",
     };
-    let groups =
-        anomalies.iter().map(|&anomaly| (title(anomaly), vec![column(anomaly, 0), column(anomaly, 1)]));
+    let groups = anomalies
+        .iter()
+        .map(|&anomaly| (title(anomaly), vec![column(anomaly, BEFORE), column(anomaly, AFTER)]));
     let runs = (!is_uniform)
         .then(|| ("", vec![Column::new("runs", lines.iter().map(|line| grouped(line.seeds())))]));
     let of = if is_uniform { format!(" of {}", grouped(own.seeds)) } else { String::new() };
@@ -137,7 +166,7 @@ fn grid(own: &RowResult, lines: &[&Line], anomalies: &[Anomaly]) -> Block {
     })
 }
 
-fn check(fence: FenceMode) -> String {
+fn fence_noun(fence: FenceMode) -> String {
     match fence {
         FenceMode::Idempotency => "an idempotency key".to_owned(),
         FenceMode::Write => "a token on writes".to_owned(),
@@ -150,7 +179,7 @@ fn fault(condition: &Condition) -> String {
     match condition {
         Condition::Own => "this scenario",
         Condition::Earlier(_) => "the earlier fault",
-        Condition::Fenced(fence) => return format!("this scenario with {}", check(*fence)),
+        Condition::Fenced(fence) => return format!("this scenario with {}", fence_noun(*fence)),
         Condition::Lock(lock) => return format!("this scenario with {}", lock.name),
         Condition::Larger { noun, ns } => return format!("{noun} of {}", exact(*ns)),
         Condition::ShorterJobs(ns) => return format!("this scenario with jobs of up to {}", exact(*ns)),
@@ -169,6 +198,7 @@ fn fault(condition: &Condition) -> String {
     .to_owned()
 }
 
+/// Names a line in the table. A headline fault is followed by the scenario from which it comes.
 fn label(condition: &Condition) -> String {
     match condition {
         Condition::Headline(test) => format!("{} ({})", fault(condition), test.name()),
@@ -176,7 +206,8 @@ fn label(condition: &Condition) -> String {
     }
 }
 
-/// Restates the columns of one anomaly. For any but the `worst`, that is only the scenario's own fault and what got worse.
+/// Restates the columns of one anomaly. For any but the `worst`, that is only the scenario's own fault and what got
+/// worse.
 fn restate(lines: &[&Line], anomaly: Anomaly, worst: Anomaly) -> Vec<String> {
     let harm = match anomaly {
         Anomaly::WrongData => "corrupt the data",

@@ -1,4 +1,7 @@
-//! Chooses the run whose story the screen tells.
+//! Chooses the run whose story the default screen of `scenario` tells, and builds that story.
+//!
+//! A headline scenario tells one seed twice, without a fence and with one. Any other tells a single run. A scenario's
+//! *focus* can name the lock, fence, count or blamed party that the story must show.
 
 use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::FenceMode;
@@ -18,7 +21,7 @@ use crate::story::synopsis::Synopsis;
 
 /// The number of seeds among which the simplest story is sought.
 const CANDIDATES: u64 = 10;
-/// A run with more history entries than this is too slow to have rivals.
+/// A run with more history entries than this takes too long to repeat with other seeds in search of a simpler story.
 const COMPARED_MAX: usize = 5_000;
 
 const FENCES_DEFINED: &str = "A fence is a check by which the storage rejects a stale write. It compares the data's \
@@ -31,15 +34,16 @@ pub(super) struct Example {
     pub(super) seed: u64,
     /// The number of the finding that the story follows, unless that is the worst one.
     pub(super) finding: Option<usize>,
-    /// The whole story, and a shorter one.
-    pub(super) versions: [Vec<Block>; 2],
+    pub(super) story: Vec<Block>,
+    /// The version for a screen that has no room for the whole story.
+    pub(super) short_story: Vec<Block>,
     /// Whether the whole story says what a token and a version check are.
     pub(super) defines_fences: bool,
 }
 
 impl Example {
-    /// Tells what the scenario is about, or else its worst failure, or else how a lock met the fault. With `--set`, the story is
-    /// a run of the `compared` line, and a seed that failed before then shows what has been prevented.
+    /// Tells what the scenario is about, or else its worst failure, or else how a lock met the fault. With `--set`, the
+    /// story is a run of the `compared` line, and a seed that failed before then shows what has been prevented.
     pub(super) fn of(
         scenario: &Scenario,
         locks: &[LockVerdict<'_>],
@@ -50,42 +54,58 @@ impl Example {
         let fence = compared.and_then(|line| Some(line.after.as_ref()?.row.fence));
         let focus = Focus { fence: fence.or(scenario.focus().fence), ..scenario.focus() };
         let is_unfenced = fence.is_none_or(|fence| fence == FenceMode::Off);
+        // `false` sorts first. In order of precedence: the lock of the focus, a real lock, wrong data, any failure.
         let lock = locks.iter().min_by_key(|verdict| {
             let is_other = focus.lock.map(|lock| scenario.placed(lock)) != Some(verdict.lock);
             (is_other, verdict.is_baseline(), !verdict.has_wrong_data(), !verdict.standing.is_failure())
         })?;
-        is_unfenced.then(|| with_and_without_fence(scenario, lock, first_seed)).flatten().or_else(|| {
-            let rows =
-                focus.fence.and_then(|fence| lock.row(fence)).map_or(lock.rows.clone(), |row| vec![row]);
-            let first = |seed: &dyn Fn(&RowResult) -> Option<u64>| {
-                rows.iter().find_map(|result| Some((*result, seed(result)?)))
-            };
-            let (result, seed) = first(&|result| Some(result.tally(focus.count?).first?.seed))
-                .or_else(|| first(&RowResult::first_harmed_seed))
-                .or_else(|| first(&|result| Some(result.tally(Count::StaleRejected).first?.seed)))
-                .or_else(|| first(&RowResult::first_example_seed))
-                .or_else(|| first(&|_| before?.first_example_seed()))
-                .or_else(|| first(&|result| Some(result.measure(Measure::OutageMaxMs)?.example?.seed)))
-                .unwrap_or((rows[0], first_seed));
-            single(scenario, simplest(scenario, result, seed, first_seed)?)
-        })
+        if is_unfenced && let Some(example) = with_and_without_fence(scenario, lock, first_seed) {
+            return Some(example);
+        }
+        let rows = match focus.fence.and_then(|fence| lock.row(fence)) {
+            Some(row) => vec![row],
+            None => lock.rows.clone(),
+        };
+        let (result, seed) = most_telling_run(&rows, focus, before).unwrap_or((rows[0], first_seed));
+        single(scenario, simplest(scenario, result, seed, first_seed)?)
     }
+}
+
+/// Returns the row and seed of the first run of the most telling kind. `before` is the result without `--set`.
+fn most_telling_run<'r>(
+    rows: &[&'r RowResult],
+    focus: Focus,
+    before: Option<&RowResult>,
+) -> Option<(&'r RowResult, u64)> {
+    let first = |seed_of: &dyn Fn(&RowResult) -> Option<u64>| {
+        rows.iter().find_map(|result| Some((*result, seed_of(result)?)))
+    };
+    let first_with = |count: Count| first(&|result| Some(result.tally(count).first?.seed));
+    focus
+        .count
+        .and_then(first_with)
+        .or_else(|| first(&RowResult::first_harmed_seed))
+        .or_else(|| first_with(Count::StaleRejected))
+        .or_else(|| first(&RowResult::first_example_seed))
+        .or_else(|| Some((*rows.first()?, before?.first_example_seed()?)))
+        .or_else(|| first(&|result| Some(result.measure(Measure::OutageMaxMs)?.example?.seed)))
 }
 
 /// Returns the first run with the fewest findings among those that show the scenario's focus and the failure of `seed`.
 fn simplest(scenario: &Scenario, result: &RowResult, seed: u64, first_seed: u64) -> Option<Rerun> {
     let run = |seed| Rerun::of(scenario.run_config(result.row, seed));
     let (known, focus) = (run(seed)?, scenario.focus());
-    let worst = |run: &Rerun| Some(case(scenario, run).finding(None)?.1.kind);
-    if worst(&known).is_none() || known.output.entries.len() > COMPARED_MAX {
+    let worst_kind = |run: &Rerun| case(scenario, run).finding(None).map(|(_, finding)| finding.kind);
+    let kind = worst_kind(&known);
+    if kind.is_none() || known.output.entries.len() > COMPARED_MAX {
         return Some(known);
     }
-    let (kind, others) = (worst(&known), (seed + 1..first_seed + result.seeds).take(CANDIDATES as usize));
+    let others = (seed + 1..first_seed + result.seeds).take(CANDIDATES as usize);
     let rank = |run: &Rerun| {
         let analysis = &run.result.analysis;
         let lacks_count = focus.count.is_some_and(|count| count.of(analysis) == 0);
         let lacks_blame = focus.blame.is_some() && focused(run, focus).is_none();
-        (lacks_count, lacks_blame, worst(run) != kind, analysis.findings_total)
+        (lacks_count, lacks_blame, worst_kind(run) != kind, analysis.findings_total)
     };
     [known].into_iter().chain(others.filter_map(run)).min_by_key(rank)
 }
@@ -94,7 +114,8 @@ fn case<'a>(scenario: &'a Scenario, run: &'a Rerun) -> Case<'a> {
     Case::simulated(Baseline::new(scenario, &run.config, &run.result), &run.output)
 }
 
-/// Returns the number of the finding that the focus asks for: the first double holder, or the worst that blames its party.
+/// Returns the number of the finding that the focus asks for: the first double holder, or the worst that blames its
+/// party.
 fn focused(run: &Rerun, focus: Focus) -> Option<usize> {
     let mut findings = (1..).zip(&run.result.analysis.findings);
     if focus.count == Some(Count::DoubleHolders) && focus.blame.is_none() {
@@ -104,6 +125,7 @@ fn focused(run: &Rerun, focus: Focus) -> Option<usize> {
     findings.min_by_key(|(_, finding)| finding.debit.is_none()).map(|(number, _)| number)
 }
 
+/// Says what the clients of a row do, ahead of the story.
 fn introduction(Row { lock, fence, workload }: Row) -> Block {
     let job = match workload.harm {
         Harm::LostDebits => "read a ledger, and write it back with one more debit".to_owned(),
@@ -123,34 +145,38 @@ fn introduction(Row { lock, fence, workload }: Row) -> Block {
     })
 }
 
+/// Tells the story of one run, or returns `None` if nothing happened in it.
 fn single(scenario: &Scenario, run: Rerun) -> Option<Example> {
     let (Rerun { config, output, .. }, focus) = (&run, scenario.focus());
     let row = Row { lock: config.lock, fence: config.fence, workload: config.workload };
     let servers =
         cluster::has_several_servers(&output.header).then(|| cluster::observe(config, output)).flatten();
     let finding = focused(&run, focus);
-    let outlines = outlines(case(scenario, &run), servers.as_ref(), finding, focus.count);
+    let [whole, short] = outlines(case(scenario, &run), servers.as_ref(), finding, focus.count);
     let blocks = |Outline { steps, ending }| {
         let ending = Some(ending).filter(|text| !text.is_empty()).map(Block::text);
         [introduction(row), Block::Narrative(steps)].into_iter().chain(ending).collect()
     };
-    (!outlines[0].steps.is_empty()).then(|| Example {
+    (!whole.steps.is_empty()).then(|| Example {
         row,
         seed: config.seed,
         finding,
-        versions: outlines.map(blocks),
+        story: blocks(whole),
+        short_story: blocks(short),
         defines_fences: false,
     })
 }
 
-/// Tells how one seed loses a debit, and how a fence saves it. Its sentences assume a correct client and a headline fault.
+/// Tells how one seed loses a debit, and how a fence saves it. Its sentences assume a correct client and a headline
+/// fault.
 fn with_and_without_fence(scenario: &Scenario, lock: &LockVerdict<'_>, first_seed: u64) -> Option<Example> {
     Lineup::of(scenario)?;
     let row = Row { fence: FenceMode::Off, ..lock.rows[0].row };
     let config = scenario.run_config(row, first_seed);
-    let is_plain =
-        config.misuse().is_none() && config.mistake().is_none() && row.workload.harm == Harm::LostDebits;
-    let fence = sound_fences(row.workload).iter().copied().find(|fence| is_plain && lock.supports(*fence))?;
+    if config.misuse().is_some() || config.mistake().is_some() || row.workload.harm != Harm::LostDebits {
+        return None;
+    }
+    let fence = sound_fences(row.workload).iter().copied().find(|fence| lock.supports(*fence))?;
     let seeds = first_seed..first_seed + lock.rows[0].seeds.min(CANDIDATES);
     let stories = seeds.filter_map(|seed| Some((seed, synopsis(scenario, row, fence, seed)?)));
     let (seed, story) = stories.min_by_key(|(_, story)| story.unfenced.len())?;
@@ -167,11 +193,13 @@ fn with_and_without_fence(scenario: &Scenario, lock: &LockVerdict<'_>, first_see
         row,
         seed,
         finding: None,
-        versions: [[&unfenced[..], &fenced].concat(), unfenced],
+        story: [&unfenced[..], &fenced].concat(),
+        short_story: unfenced,
         defines_fences: true,
     })
 }
 
+/// Runs a seed without a fence and with `fence`, and returns the story of both if they have one.
 fn synopsis(scenario: &Scenario, row: Row, fence: FenceMode, seed: u64) -> Option<Synopsis> {
     let [first, second] = [row, Row { fence, ..row }].map(|row| Rerun::of(scenario.run_config(row, seed)));
     let runs = [first?, second?];

@@ -47,8 +47,9 @@ pub(super) const LINEUPS: [Lineup; 4] = [
 impl Lineup {
     /// Returns `None` for any other scenario, including an edited copy, for which the conditions may not hold.
     pub(super) fn of(scenario: &Scenario) -> Option<&'static Lineup> {
-        let is_same =
-            |it: &&Lineup| builtin::find(it.scenario).is_some_and(|it| it.source == scenario.source);
+        let is_same = |lineup: &&Lineup| {
+            builtin::find(lineup.scenario).is_some_and(|original| original.source == scenario.source)
+        };
         LINEUPS.iter().find(is_same)
     }
 }
@@ -67,9 +68,9 @@ mod tests {
             let Some((_, setting)) = lineup.durability else { continue };
             let (locks, fences) = (vec![lineup.locks[4].to_owned()], vec!["off".to_owned()]);
             let filter = RowFilter { locks, fences, ..RowFilter::default() };
-            let data = |it: &Scenario| {
-                let selection = Selection::of(it, &filter).unwrap();
-                run_scenario(it, &selection, &Options::default(), &|| {}).unwrap().rows[0].data()
+            let data = |scenario: &Scenario| {
+                let selection = Selection::of(scenario, &filter).unwrap();
+                run_scenario(scenario, &selection, &Options::default(), &|| {}).unwrap().rows[0].data()
             };
             let mut scenario = builtin::find(lineup.scenario).unwrap().scenario().unwrap();
             assert_eq!(data(&scenario), Verdict::Fail);

@@ -1,4 +1,10 @@
-//! The small table: a line for each lock, under the name that selects it.
+//! The table of `scenario`'s default screen. It has a line for each lock, under the name that selects it:
+//!
+//! ```text
+//! Totals of 20 runs each     double holders                lost debits
+//! lock                     no fence  fenced   no fence  token  version
+//! redis                          65      65         20      0        0
+//! ```
 
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::expectation::Count;
@@ -13,6 +19,9 @@ use crate::numbers::{counted, grouped};
 use crate::signal::{Label, Signal};
 use crate::unit::Unit;
 
+/// Columns under a common title.
+type ColumnGroup = (&'static str, Vec<Column>);
+
 /// Reads one count of a row, or returns `None` if its runs could not have shown it.
 type Reader = fn(&RowResult) -> Option<u64>;
 
@@ -25,67 +34,84 @@ fn debits(row: &RowResult) -> Option<u64> {
 }
 
 /// Returns the table, with a column for what the scenario is about.
-pub(super) fn grid(lines: &[LockVerdict<'_>], fences: &[FenceMode], focus: Focus) -> Block {
-    let rows = Vec::from_iter(lines.iter().flat_map(|line| line.rows.iter().copied()));
+pub(super) fn grid(locks: &[LockVerdict<'_>], fences: &[FenceMode], focus: Focus) -> Block {
+    let rows = Vec::from_iter(locks.iter().flat_map(|lock| lock.rows.iter().copied()));
     let unit = Unit::of(rows.iter().copied());
     let column = |title, fences: &[FenceMode], read: Reader, signal| {
-        let cell = |line: &LockVerdict<'_>| {
-            // Fences share their seeds, so a column for several has the highest count, and not the sum.
-            let rows = line.rows.iter().filter(|result| fences.contains(&result.row.fence));
-            match rows.map(|row| read(row)).max_by_key(|total| (total.unwrap_or(0), total.is_none())) {
-                Some(Some(total)) => {
-                    Label::new(unit.format(total, line.rows[0].seeds), (total > 0).then_some(signal))
-                }
-                Some(None) => Label::new("untested", Signal::Unknown),
-                None if fences.iter().all(|fence| fence.promise().has_bar()) => "no token".into(),
-                None => "not run".into(),
-            }
-        };
-        Column::new(title, lines.iter().map(cell))
+        Column::new(title, locks.iter().map(|lock| anomaly_cell(lock, fences, read, signal, unit)))
     };
+    let mut groups: Vec<ColumnGroup> = Vec::new();
+    if unit == Unit::PerRun {
+        groups.push(("", vec![Column::new("runs", locks.iter().map(|lock| grouped(lock.rows[0].seeds)))]));
+    }
+
+    // A fence does not keep holders apart, so all fences share one column of those.
     let (unfenced, fenced): (Vec<FenceMode>, _) = fences.iter().partition(|fence| **fence == FenceMode::Off);
-    let groups =
-        [("no fence", unfenced), ("fenced", fenced)].into_iter().filter(|(_, fences)| !fences.is_empty());
+    let mut holder_columns = Vec::new();
+    for (title, fences) in [("no fence", unfenced), ("fenced", fenced)] {
+        if !fences.is_empty() {
+            holder_columns.push(column(title, &fences, holders, Signal::Warn));
+        }
+    }
+    groups.push(("double holders", holder_columns));
+
     let title = |fence| if fence == FenceMode::Off { "no fence" } else { fence_label(fence) };
-    let runs = (unit == Unit::PerRun)
-        .then(|| ("", vec![Column::new("runs", lines.iter().map(|line| grouped(line.rows[0].seeds)))]));
-    let anomalies = [
-        (
-            "double holders",
-            groups.map(|(title, fences)| column(title, &fences, holders, Signal::Warn)).collect(),
-        ),
-        (
-            anomaly_name(&rows),
-            fences.iter().map(|fence| column(title(*fence), &[*fence], debits, Signal::Fail)).collect(),
-        ),
-    ];
-    // Fences hardly affect these, so the first stands for all.
-    let further = |title, read: &dyn Fn(&RowResult) -> u64| {
-        Column::new(title, lines.iter().map(|line| unit.format(read(line.rows[0]), line.rows[0].seeds)))
-    };
-    let count = focus.count.and_then(|count| match count {
-        // A total of waits depends on the length of the run, if the lock never comes free.
-        Count::StuckMs => {
-            let longest =
-                |line: &LockVerdict<'_>| longest(&line.rows).map(|(_, time)| time).unwrap_or_default();
-            Some(("longest", vec![Column::new("outage", lines.iter().map(longest))]))
-        }
-        _ => {
-            heading(count).map(|(group, title)| (group, vec![further(title, &|row| row.tally(count).total)]))
-        }
-    });
-    let blame = focus
-        .blame
-        .map(|party| ("runs that blame", vec![further(party.name(), &|row| row.blamed_seeds(party))]));
+    let debit_columns = fences.iter().map(|fence| column(title(*fence), &[*fence], debits, Signal::Fail));
+    groups.push((anomaly_name(&rows), debit_columns.collect()));
+    groups.extend(focus_columns(locks, focus, unit));
     Block::Grid(Grid {
         title: match unit {
             Unit::Total => format!("Totals of {} each", counted(rows[0].seeds, "run")),
             Unit::PerRun => "Means per run".to_owned(),
         },
-        names: Column::new("lock", lines.iter().map(|line| line.lock.name)),
-        groups: runs.into_iter().chain(anomalies).chain(count).chain(blame).collect(),
-        remarks: Column::new("", lines.iter().map(|_| "")),
+        names: Column::new("lock", locks.iter().map(|verdict| verdict.lock.name)),
+        groups,
+        remarks: Column::new("", locks.iter().map(|_| "")),
     })
+}
+
+/// Returns a lock's count of an anomaly under some fences, with `signal` unless it is zero.
+fn anomaly_cell(
+    lock: &LockVerdict<'_>,
+    fences: &[FenceMode],
+    read: Reader,
+    signal: Signal,
+    unit: Unit,
+) -> Label {
+    let rows = lock.rows.iter().filter(|result| fences.contains(&result.row.fence));
+    // Fences share their seeds, so a column for several has the highest count, and not the sum. An untested row ranks
+    // above a zero, which must not stand for it.
+    match rows.map(|row| read(row)).max_by_key(|total| (total.unwrap_or(0), total.is_none())) {
+        Some(Some(total)) => {
+            Label::new(unit.format(total, lock.rows[0].seeds), (total > 0).then_some(signal))
+        }
+        Some(None) => Label::new("untested", Signal::Unknown),
+        // A lock without tokens has no row for a fence that compares them.
+        None if fences.iter().all(|fence| fence.promise().has_bar()) => "no token".into(),
+        None => "not run".into(),
+    }
+}
+
+/// Returns the columns for the count and the blamed party that the scenario is about.
+fn focus_columns(locks: &[LockVerdict<'_>], focus: Focus, unit: Unit) -> Vec<ColumnGroup> {
+    // Fences hardly affect these, so a lock's first row stands for all.
+    let column = |title, read: &dyn Fn(&RowResult) -> u64| {
+        Column::new(title, locks.iter().map(|lock| unit.format(read(lock.rows[0]), lock.rows[0].seeds)))
+    };
+    let mut groups = Vec::new();
+    if focus.count == Some(Count::StuckMs) {
+        // A total of waits depends on the length of the run, if the lock never comes free.
+        let outage = |lock: &LockVerdict<'_>| longest(&lock.rows).map(|(_, time)| time).unwrap_or_default();
+        groups.push(("longest", vec![Column::new("outage", locks.iter().map(outage))]));
+    } else if let Some(count) = focus.count
+        && let Some((group, title)) = heading(count)
+    {
+        groups.push((group, vec![column(title, &|row| row.tally(count).total)]));
+    }
+    if let Some(party) = focus.blame {
+        groups.push(("runs that blame", vec![column(party.name(), &|row| row.blamed_seeds(party))]));
+    }
+    groups
 }
 
 /// Returns the two lines of a count's heading, or `None` if the table always has it.

@@ -1,4 +1,7 @@
-//! States outages, lost locks and unfinished work. Rows share their seeds, so a lock is represented by its worst row.
+//! States a scenario's outages, lost locks and unfinished work.
+//!
+//! An *outage* is a period in which a client wants the lock and no running client holds it. Rows share their seeds, so
+//! a lock is represented by its worst row and not by their sum.
 
 use fencepost_scenarios::expectation::{Count, Measure};
 use fencepost_scenarios::verdict::{stuck_runs, unfinished_runs};
@@ -22,14 +25,14 @@ pub(super) fn warnings(results: &Results) -> Vec<String> {
     };
     let lines = [
         line("Longest outage (median / max)", |rows| {
-            outage(rows).filter(|_| rows.iter().any(|it| has_notable_outage(it)))
+            outage(rows).filter(|_| rows.iter().any(|row| has_notable_outage(row)))
         }),
-        line("Runs in which the lock stayed stuck", |rows| share(rows, stuck_runs)),
+        line("Runs in which the lock stayed stuck", |rows| worst_share(rows, stuck_runs)),
         line("Runs that stalled with no fault active", |rows| {
-            share(rows, |row| row.liveness_failures - stuck_runs(row))
+            worst_share(rows, |row| row.liveness_failures - stuck_runs(row))
         }),
-        line("Runs that left jobs unfinished", |rows| share(rows, unfinished_runs)),
-        line("Runs in which every waiter gave up", |rows| share(rows, RowResult::uncontended_runs)),
+        line("Runs that left jobs unfinished", |rows| worst_share(rows, unfinished_runs)),
+        line("Runs in which every waiter gave up", |rows| worst_share(rows, RowResult::uncontended_runs)),
         line("A live holder lost the lock", |rows| losses(rows).filter(|_| has_notable_losses(rows))),
     ];
     lines.into_iter().flatten().collect()
@@ -41,6 +44,7 @@ pub(crate) fn in_full(rows: &[&RowResult]) -> Option<String> {
     Some(format!("longest outage (median / max): {}{}", outage(rows)?, losses.unwrap_or_default()))
 }
 
+/// Returns `true` if a row's outage deserves a mention: work suffered, the scenario is about it, or it is long.
 pub(crate) fn has_notable_outage(row: &RowResult) -> bool {
     let is_long = |max: Reading| max.value >= LONG_OUTAGE_MS;
     row.stuck_seeds + unfinished_runs(row) > 0
@@ -48,7 +52,8 @@ pub(crate) fn has_notable_outage(row: &RowResult) -> bool {
         || row.measure(Measure::OutageMaxMs).is_some_and(is_long)
 }
 
-/// Double holders, or a wait for an unused lock, already show that a holder lost the lock.
+/// Returns `true` if it is worth saying that a live holder lost the lock. Double holders, or a wait for an unused lock,
+/// already show that.
 fn has_notable_losses(rows: &[&RowResult]) -> bool {
     let is_shown = |row: &&RowResult| {
         row.stuck_seeds + row.tally(Count::DoubleHolders).total + row.tally(Count::StuckMs).total > 0
@@ -56,14 +61,17 @@ fn has_notable_losses(rows: &[&RowResult]) -> bool {
     rows.iter().any(|row| row.is_about_availability()) || !rows.iter().any(is_shown)
 }
 
-fn share(rows: &[&RowResult], runs: fn(&RowResult) -> u64) -> Option<String> {
+/// Formats the number of `runs` in the worst row as `3 of 20`, or returns `None` if no row has any.
+fn worst_share(rows: &[&RowResult], runs: fn(&RowResult) -> u64) -> Option<String> {
     let worst = rows.iter().max_by_key(|row| runs(row)).filter(|row| runs(row) > 0)?;
     Some(format!("{} of {}", grouped(runs(worst)), grouped(worst.seeds)))
 }
 
 /// Formats the median and the maximum of the longest outage per run.
 pub(crate) fn outage(rows: &[&RowResult]) -> Option<String> {
-    Some(format!("{} / {}", highest(rows, Measure::OutageP50Ms)?.1, longest(rows)?.1))
+    let (_, median) = highest(rows, Measure::OutageP50Ms)?;
+    let (_, max) = longest(rows)?;
+    Some(format!("{median} / {max}"))
 }
 
 /// Returns the longest outage of any run, in milliseconds and formatted.
@@ -71,13 +79,19 @@ pub(crate) fn longest(rows: &[&RowResult]) -> Option<(u64, String)> {
     highest(rows, Measure::OutageMaxMs)
 }
 
+/// Returns the highest value of a duration in any row, in milliseconds and formatted. It is only a lower bound if some
+/// run ended during an outage.
 fn highest(rows: &[&RowResult], measure: Measure) -> Option<(u64, String)> {
     let readings = || rows.iter().filter_map(|row| row.measure(measure));
-    let ms = readings().map(|it| it.value).max()?;
+    let ms = readings().map(|reading| reading.value).max()?;
     let time = if ms < 1_000 { format!("{ms} ms") } else { long_time(ms.saturating_mul(1_000_000)) };
-    Some((ms, if readings().any(|it| it.is_lower_bound) { format!("at least {time}") } else { time }))
+    Some((
+        ms,
+        if readings().any(|reading| reading.is_lower_bound) { format!("at least {time}") } else { time },
+    ))
 }
 
+/// Says how often a live holder lost the lock in the worst row, or returns `None` if none did.
 fn losses(rows: &[&RowResult]) -> Option<String> {
     let readings = rows.iter().filter_map(|row| Some((row.measure(Measure::LocksLost)?, row.seeds)));
     let (lost, seeds) = readings.max_by_key(|(lost, _)| lost.value).filter(|(lost, _)| lost.value > 0)?;

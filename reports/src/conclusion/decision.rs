@@ -1,4 +1,4 @@
-//! States in two sentences what to choose, and why.
+//! The headline of a scenario's HTML report: which lock or fence to choose for a workload, and the evidence for that.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::Verdict;
@@ -30,7 +30,7 @@ impl<'a> Decision<'a> {
 
     /// Returns the worst signal of any lock. A failure that the advice avoids is only a warning.
     pub(crate) fn signal(&self) -> Signal {
-        let worst = self.choice.locks.iter().map(|it| signal(it)).min().unwrap_or_default();
+        let worst = self.choice.locks.iter().map(|lock| signal(lock)).min().unwrap_or_default();
         if self.advice().is_some() { worst.max(Signal::Warn) } else { worst }
     }
 
@@ -43,12 +43,14 @@ impl<'a> Decision<'a> {
 
     /// Returns what to choose, or that nothing can be chosen.
     pub(crate) fn answer(&self) -> String {
-        let has_faults = self.choice.locks.iter().flat_map(|it| &it.rows).any(|row| !row.faults.is_empty());
+        let has_faults =
+            self.choice.locks.iter().flat_map(|lock| &lock.rows).any(|row| !row.faults.is_empty());
         let scope = if has_faults { "Against this fault" } else { "In this scenario" };
         if let Some(advice) = self.advice() {
             return format!("{scope}, {advice}.");
         }
-        let failed = Vec::from_iter(self.choice.locks.iter().copied().filter(|it| it.standing.is_failure()));
+        let failed =
+            Vec::from_iter(self.choice.locks.iter().copied().filter(|lock| lock.standing.is_failure()));
         let rest =
             if failed.len() < self.choice.locks.len() { "; the other results prove nothing" } else { "" };
         let who = match failed.len() {
@@ -56,9 +58,9 @@ impl<'a> Decision<'a> {
             count if count > NAMED_MAX && rest.is_empty() => "any of these locks".to_owned(),
             _ => either(&failed),
         };
-        if failed.iter().all(|it| it.standing == Standing::Stalled) {
+        if failed.iter().all(|lock| lock.standing == Standing::Stalled) {
             format!("{scope}, expect work to stall with {who}.")
-        } else if failed.iter().all(|it| it.standing == Standing::Fenced) {
+        } else if failed.iter().all(|lock| lock.standing == Standing::Fenced) {
             format!("{scope}, a fence is needed with {who}, and some work still goes unfinished.")
         } else {
             format!("{scope}, do not rely on {who} as configured{rest}.")
@@ -86,8 +88,9 @@ impl<'a> Decision<'a> {
     fn lock_advice(&self) -> Option<String> {
         let locks = &self.choice.unfenced;
         let usual_ms = longest_outage(&self.choice.fenced).map_or(0, |(ms, _)| ms);
-        let outage =
-            longest_outage(locks).filter(|(ms, _)| *ms >= NOTABLE_OUTAGE_MS.max(usual_ms + usual_ms / 2));
+        // An outage is a price only if it is clearly longer, by half, than with the locks that need a fence.
+        let threshold_ms = NOTABLE_OUTAGE_MS.max(usual_ms + usual_ms / 2);
+        let outage = longest_outage(locks).filter(|(ms, _)| *ms >= threshold_ms);
         let price = outage.map(|(_, time)| format!(" and accept outages ({time} here)")).unwrap_or_default();
         let limit = match self.choice.exposed_to_pauses()[..] {
             [] => String::new(),
@@ -100,12 +103,14 @@ impl<'a> Decision<'a> {
     /// Returns the evidence, with one clause for each group of locks that fared alike.
     pub(crate) fn reason(&self) -> String {
         let mut locks = self.choice.locks.clone();
-        locks.sort_by_key(|it| {
-            (!self.choice.is_fenced(it), !it.has_wrong_data(), !it.needs_no_fence(), signal(it))
+        // `false` sorts first: the locks that the advised fences rescue, then others with wrong data, then those that
+        // need no fence.
+        locks.sort_by_key(|lock| {
+            (!self.choice.is_fenced(lock), !lock.has_wrong_data(), !lock.needs_no_fence(), signal(lock))
         });
         // "4 of 6 locks lost debits" would imply that the other two did not.
-        let failures_differ =
-            group(locks.iter().filter(|it| it.has_wrong_data()).map(|it| (self.outcome(it), ()))).len() > 1;
+        let with_wrong_data = locks.iter().filter(|lock| lock.has_wrong_data());
+        let failures_differ = group(with_wrong_data.map(|lock| (self.outcome(lock), ()))).len() > 1;
         let clause = |(outcome, locks): (String, Vec<String>)| match (locks.len(), self.choice.locks.len()) {
             _ if self.choice.locks[0].is_baseline() => format!("Clients without a lock {outcome}"),
             (..=NAMED_MAX, _) => format!("{} {outcome}", enumeration(&locks)),
@@ -113,9 +118,9 @@ impl<'a> Decision<'a> {
             (count, _) if failures_differ => format!("{count} locks {outcome}"),
             (count, all) => format!("{count} of {all} locks {outcome}"),
         };
-        let groups = group(locks.iter().map(|it| (self.outcome(it), name(it))));
+        let groups = group(locks.iter().map(|lock| (self.outcome(lock), name(lock))));
         let mut clauses: Vec<String> = groups.into_iter().map(clause).collect();
-        if locks.iter().all(|it| signal(it) == Signal::Unknown || it.standing == Standing::Stalled) {
+        if locks.iter().all(|lock| signal(lock) == Signal::Unknown || lock.standing == Standing::Stalled) {
             let outage = longest_outage(&locks).filter(|(ms, _)| *ms >= NOTABLE_OUTAGE_MS);
             clauses.extend(outage.map(|(_, time)| format!("the longest outage lasted {time}")));
         }
@@ -170,8 +175,9 @@ impl<'a> Decision<'a> {
     }
 }
 
+/// Returns the longest outage of any of these locks, in milliseconds and formatted.
 fn longest_outage(locks: &[&LockVerdict<'_>]) -> Option<(u64, String)> {
-    let rows: Vec<_> = locks.iter().flat_map(|it| it.rows.clone()).collect();
+    let rows: Vec<_> = locks.iter().flat_map(|lock| lock.rows.clone()).collect();
     availability::longest(&rows).map(|(ms, time)| (ms, time.replace(' ', "\u{a0}")))
 }
 
@@ -180,7 +186,7 @@ fn name(lock: &LockVerdict<'_>) -> String {
 }
 
 fn either(locks: &[&LockVerdict<'_>]) -> String {
-    super::either(&locks.iter().map(|it| it.lock.name).collect::<Vec<_>>())
+    super::either(&locks.iter().map(|verdict| verdict.lock.name).collect::<Vec<_>>())
 }
 
 /// Names what the storage checks under a fence.

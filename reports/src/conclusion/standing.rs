@@ -1,4 +1,5 @@
-//! Words the standing of a lock.
+//! The badge of a lock in a scenario's report: the colour and the words for its [`Standing`], which is the conclusion
+//! from all its fences in one workload.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::internal::fence_label;
@@ -12,6 +13,7 @@ pub(crate) fn alternatives(fences: &[FenceMode]) -> String {
     either(&fences.iter().map(|fence| fence_label(*fence)).collect::<Vec<_>>())
 }
 
+/// Returns the colour of a lock's standing. [`Signal::Fail`] is kept for wrong data that no fence rules out.
 pub(crate) fn signal(lock: &LockVerdict<'_>) -> Signal {
     match lock.standing {
         Standing::Unprotected => Signal::Fail,

@@ -1,0 +1,73 @@
+//! A result as test cases for a CI server, which `render::junit` writes as JUnit XML.
+
+use std::time::Duration;
+
+/// The test cases of one subject, such as a scenario or a design.
+#[derive(Clone, Debug)]
+pub(crate) struct TestSuite {
+    pub(crate) name: String,
+    /// The name by which a CI server tracks the cases from one build to the next.
+    pub(crate) class: String,
+    pub(crate) elapsed: Option<Duration>,
+    pub(crate) properties: Vec<(&'static str, String)>,
+    pub(crate) cases: Vec<(String, TestStatus)>,
+}
+
+impl TestSuite {
+    pub(crate) fn new(name: impl Into<String>) -> TestSuite {
+        let name = name.into();
+        TestSuite { class: name.clone(), name, elapsed: None, properties: Vec::new(), cases: Vec::new() }
+    }
+
+    pub(crate) fn add(&mut self, case: impl Into<String>, status: TestStatus) {
+        self.cases.push((case.into(), status));
+    }
+}
+
+/// The result of a test case.
+#[derive(Clone, Debug)]
+pub(crate) enum TestStatus {
+    /// It passed, with a remark if the pass has conditions.
+    Passed(Option<String>),
+    /// It was not judged, for this reason.
+    Skipped(String),
+    /// The subject failed the test.
+    Failed(Problem),
+    /// The test could not be carried out.
+    Error(Problem),
+}
+
+/// The reason why a test case did not pass.
+#[derive(Clone, Debug)]
+pub(crate) struct Problem {
+    /// A category such as `safety`.
+    pub(crate) kind: String,
+    pub(crate) message: String,
+    pub(crate) details: Option<String>,
+    /// The source file and the line at which it lies.
+    pub(crate) line: Option<(String, usize)>,
+}
+
+impl Problem {
+    pub(crate) fn new(kind: &str, message: impl Into<String>, details: Option<String>) -> Problem {
+        Problem { kind: kind.to_owned(), message: message.into(), details, line: None }
+    }
+}
+
+impl TestStatus {
+    pub(crate) const PASSED: TestStatus = TestStatus::Passed(None);
+
+    pub(crate) fn skipped(reason: impl Into<String>) -> TestStatus {
+        TestStatus::Skipped(reason.into())
+    }
+
+    /// Returns an error whose message is the first line of `text`.
+    pub(crate) fn error(kind: &str, text: &str) -> TestStatus {
+        let first = text.lines().next().unwrap_or_default();
+        TestStatus::Error(Problem::new(
+            kind,
+            first.strip_prefix("error: ").unwrap_or(first),
+            Some(text.to_owned()),
+        ))
+    }
+}

@@ -3,12 +3,14 @@
 //! A [`Story`] is plain data: a setup section, timed [`Step`]s and closing [`Section`]s.
 //! [`terminal::story`](crate::terminal::story) renders it in columns. It is built in stages:
 //!
-//! - `plot` indexes the whole run, so that later stages can look ahead;
+//! - `plot` indexes the whole run, so that later stages can look ahead, and `cast` names its participants;
 //! - `narrator` turns each significant entry into a line, using `sentences` and tracking `state`;
 //! - `servers` adds the elections, promotions and majorities of a run whose servers were observed;
 //! - `focus` selects the lines to show, `summary` condenses the rest, and `fold` collapses repetitions;
-//! - `setting`, `outcome`, `blame`, `cause`, `stall` and `remedy` write the opening and closing sections, and `advice` adds
-//!   the tested changes.
+//! - `setting`, `outcome`, `blame`, `cause`, `stall` and `remedy` write the opening and closing sections, and
+//!   `advice` adds the tested changes.
+//!
+//! `outline` and `synopsis` are shorter forms of the same narrative.
 //!
 //! Findings and blame come from the checker, and causes and fixes from [`Remedy`]. This module only describes them.
 //!
@@ -136,7 +138,8 @@ pub fn listed(analysis: &Analysis) -> Vec<String> {
 pub(crate) fn describe_finding(analysis: &Analysis, finding: &Finding) -> String {
     let (when, what) = (wording::instant(finding.time_ns), wording::harm(finding.kind));
     let party = blame::name(finding.blame.party());
-    // Without the service's records, these rules rest on deadlines that may be estimates.
+    // Without the service's records, the blame rules for two owners (2), a client's misuse (7) and a late holder (8)
+    // rest on deadlines that may be estimates.
     let is_inferred = analysis.contract.tenure == Line::Unknown && matches!(finding.rule, 2 | 7 | 8);
     let party = match finding.blame.party() {
         Party::Service if is_inferred => format!("{party} or a client"),
@@ -144,6 +147,14 @@ pub(crate) fn describe_finding(analysis: &Analysis, finding: &Finding) -> String
         _ => party.to_owned(),
     };
     format!("at {when}: {what} (blame: {party})").replace('\u{a0}', " ")
+}
+
+/// Returns `true` if clients merely waited for a lease to expire or a server to return, and no change was tried.
+///
+/// Such a wait is the price of a lock, and needs no advice.
+fn is_ordinary_wait(remedy: &Remedy) -> bool {
+    matches!(remedy.cause, Cause::AwaitedExpiry | Cause::Unavailable)
+        && remedy.fixes.len() + remedy.failures == 0
 }
 
 impl Story {
@@ -182,47 +193,50 @@ impl Story {
         Story::build(Case::simulated(run, output), Some(cluster), number)
     }
 
+    /// Narrates `case`. `cluster` has the servers' own reports, and `number` is as in [`Story::of_finding`].
     pub(crate) fn build(case: Case<'_>, cluster: Option<&Cluster>, number: Option<usize>) -> Story {
-        let finding = case.finding(number).map(|(_, it)| it);
-        let of_finding = finding.and_then(|it| Attribution::of(&case, Some(it)));
+        // An attribution says which faults a failure needs. A finding and a stall can need different ones.
+        let finding = case.finding(number).map(|(_, finding)| finding);
+        let of_finding = finding.and_then(|finding| Attribution::of(&case, Some(finding)));
         let is_stall_explained = finding.is_none() || case.fails_liveness();
         let of_stall = is_stall_explained.then(|| Attribution::of(&case, None)).flatten();
         let attribution = if finding.is_some() { of_finding.as_ref() } else { of_stall.as_ref() };
         // An empty attribution keeps the remedy from trying the same experiments again.
         let unknown = Attribution::default();
-        let [stalled, case] =
-            [of_stall.as_ref(), attribution].map(|it| case.attributed(it.unwrap_or(&unknown)));
+        let stalled = case.attributed(of_stall.as_ref().unwrap_or(&unknown));
+        let case = case.attributed(attribution.unwrap_or(&unknown));
+
         let (plot, analysis) = (&Plot::new(case, &stalled, cluster), case.analysis);
         let narrator = Narrator::of(plot);
         let mut focus = Focus::of(plot, &narrator, number);
-        focus.finding = attribution.and_then(|it| it.reblamed.as_ref()).or(focus.finding);
-        // Waiting for a lease or a server is the price of a lock. It needs no advice unless a change was tried.
-        let is_ordinary = |it: &Remedy| {
-            matches!(it.cause, Cause::AwaitedExpiry | Cause::Unavailable) && it.fixes.len() + it.failures == 0
-        };
-        let remedy = Remedy::of(&case, focus.finding).filter(|it| !is_ordinary(it));
-        let mut section =
-            blame::section(plot, &narrator, &focus, analysis, remedy.as_ref().map(|it| it.cause));
-        let after_first = section.paragraphs.len().min(1);
-        section
-            .paragraphs
-            .splice(after_first..after_first, cause::paragraph(plot, focus.finding, attribution));
-        let (blame, hint) = (section.paragraphs.clone(), focus.finding.and(blame::others(analysis)));
-        section.paragraphs.extend(hint.clone());
-        let mut ending = vec![outcome::section(plot, &narrator, analysis), section];
+        // The experiments may have shown that the checker's blame was due to a harmless fault.
+        focus.finding = attribution.and_then(|attribution| attribution.reblamed.as_ref()).or(focus.finding);
+        let remedy = Remedy::of(&case, focus.finding).filter(|remedy| !is_ordinary_wait(remedy));
+
+        let cause = remedy.as_ref().map(|remedy| remedy.cause);
+        let mut blame_section = blame::section(plot, &narrator, &focus, analysis, cause);
+        let after_first = blame_section.paragraphs.len().min(1);
+        let experiments = cause::paragraph(plot, focus.finding, attribution);
+        blame_section.paragraphs.splice(after_first..after_first, experiments);
+        let blame = blame_section.paragraphs.clone();
+        let hint = focus.finding.and(blame::other_findings_hint(analysis));
+        blame_section.paragraphs.extend(hint.clone());
+
+        let mut ending = vec![outcome::section(plot, &narrator, analysis), blame_section];
         let advice = remedy.as_ref().map(|remedy| {
             let text = remedy::text(plot, &narrator, remedy, focus.finding);
             ending.push(advice::section(&case, remedy, &text));
             Advice::new(&case, remedy, text)
         });
-        let fixes = remedy.map(|it| it.fixes).unwrap_or_default();
+        let fixes = remedy.map(|remedy| remedy.fixes).unwrap_or_default();
         let subject = focus.finding.map(|finding| Subject {
             number: focus.number,
             of: analysis.findings_total.max(analysis.findings.len() as u64),
             kind: finding.kind,
         });
         let steps = focus.steps(plot, &narrator);
-        let takeovers = narrator.lines.iter().filter(|it| it.is_takeover).map(|it| it.step.clone()).collect();
+        let takeovers =
+            narrator.lines.iter().filter(|line| line.is_takeover).map(|line| line.step.clone()).collect();
         Story {
             setting: setting::section(plot),
             subject,
@@ -256,6 +270,7 @@ impl Story {
         &self.steps
     }
 
+    /// Returns `true` if a step reports an election or a promotion.
     pub(crate) fn is_takeover(&self, step: &Step) -> bool {
         self.takeovers.contains(step)
     }

@@ -1,4 +1,7 @@
-//! Presents the tested changes of a remedy.
+//! Writes a story's `What would have helped` section, and expresses its changes as command-line flags.
+//!
+//! A [`Remedy`] has *candidates*, which may address the cause, and *fixes*: the candidates with which the same seed
+//! was run again and no longer failed.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{RESTARTS, RETRIES};
@@ -53,9 +56,12 @@ impl Flag {
         Some(match change {
             Change::Fence(mode) => Flag::Fence(*mode),
             Change::Lock(lock) => Flag::Lock(lock.name),
-            Change::Set("restart", policy) => Flag::Restart(RESTARTS.iter().find(|it| it.0 == policy)?.0),
+            // A flag needs the policy's static name, which only the catalogue has.
+            Change::Set("restart", policy) => {
+                Flag::Restart(RESTARTS.iter().map(|&(name, ..)| name).find(|name| name == policy)?)
+            }
             Change::Set("retry_writes", policy) => {
-                Flag::RetryWrites(RETRIES.iter().find(|it| it.0 == policy)?.0)
+                Flag::RetryWrites(RETRIES.iter().map(|&(name, _)| name).find(|name| name == policy)?)
             }
             Change::Set("lock_at_least", time) => Flag::LockAtLeast(time.strip_suffix("ms")?.parse().ok()?),
             _ => return None,
@@ -64,8 +70,10 @@ impl Flag {
 }
 
 impl Advice {
+    /// Offers the fixes as flags, or every candidate if the history cannot be run again.
     pub(super) fn new(case: &Case<'_>, remedy: &Remedy, text: String) -> Advice {
-        let changes = remedy.candidates.iter().filter(|it| case.run.is_none() || remedy.fixes.contains(it));
+        let changes =
+            remedy.candidates.iter().filter(|change| case.run.is_none() || remedy.fixes.contains(change));
         Advice { text, flags: changes.filter_map(Flag::of).collect() }
     }
 }
@@ -84,9 +92,9 @@ pub(super) fn section(case: &Case<'_>, remedy: &Remedy, text: &str) -> Section {
 
 /// States what the runs with the fixes showed.
 fn evidence(case: &Case<'_>, run: Baseline<'_>, remedy: &Remedy) -> String {
-    let flag = |it: &Change| labelled(it).replace(' ', "\u{a0}");
-    let flags =
-        Vec::from_iter(remedy.fixes.iter().map(|fix| Vec::from_iter(fix.parts().iter().map(flag)).join(" ")));
+    let flag = |change: &Change| labelled(change).replace(' ', "\u{a0}");
+    let flags_of = |fix: &Change| Vec::from_iter(fix.parts().iter().map(flag)).join(" ");
+    let flags = Vec::from_iter(remedy.fixes.iter().map(flags_of));
     if remedy.stall.is_some() {
         let results =
             flags.iter().zip(&remedy.outages_ns).map(|(flags, ns)| format!("{} with {flags}", wait(*ns)));

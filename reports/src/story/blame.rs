@@ -1,4 +1,8 @@
-//! The closing section that explains the checker's blame.
+//! Writes a story's `Blame` section: the party that caused the finding, and how. For a run without findings, it
+//! explains any outage and violated guarantee instead.
+//!
+//! The checker decides the blame, by the numbered rules in `docs/contract.md`. This module words it, more precisely
+//! where the run's configuration or notes show the mechanism.
 
 use fencepost_checker::finding::{Assumption, Blame, ClientBug, Party, ServiceFault};
 use fencepost_checker::history::{EndCause, Nemesis, WorkerId};
@@ -19,12 +23,15 @@ use crate::measured::Certainty;
 /// The heading of the section.
 pub(crate) const TITLE: &str = "Blame";
 
+/// The verdict for [`Cause::PooledSession`].
 const POOLED: &str = "The clients' use of a session lock through a connection pooler. The pooler passed the session that \
                       held the lock to another client, and a session can always take its own lock again.";
 
+/// The paragraph for a token that did not increase.
 const MISORDERED: &str = "The tokens are out of order: a grant's token did not exceed that of an earlier grant. A fence \
                           would reject the current holder, or accept the earlier one.";
 
+/// Returns the section. `cause` is the diagnosis of the story's remedy, if it has one.
 pub(super) fn section(
     plot: &Plot<'_>,
     narrator: &Narrator<'_>,
@@ -38,7 +45,7 @@ pub(super) fn section(
             paragraphs.extend(breaches(analysis));
             match cause.and_then(stall::root_cause) {
                 Some(text) => paragraphs.push(text.to_owned()),
-                None => paragraphs.extend(plot.stall.iter().flat_map(|it| stall::paragraphs(plot, it))),
+                None => paragraphs.extend(plot.stall.iter().flat_map(|stall| stall::paragraphs(plot, stall))),
             }
             paragraphs.push(no_findings(plot, narrator, analysis));
             paragraphs.extend(misordered_token(analysis));
@@ -50,11 +57,14 @@ pub(super) fn section(
                 _ => qualified_verdict(plot, finding),
             });
             paragraphs.extend(also(finding, plot.cast.is_measured()));
-            let has_other_fault = finding.blame == Blame::Holder && analysis.counts.token_faults > 0;
-            paragraphs.extend(has_other_fault.then(|| MISORDERED.to_owned()));
+            // A holder's blame says that no code is at fault, which must not hide a defect of the tokens.
+            let has_token_fault = finding.blame == Blame::Holder && analysis.counts.token_faults > 0;
+            paragraphs.extend(has_token_fault.then(|| MISORDERED.to_owned()));
             let stall = plot.stall.as_ref().filter(|_| plot.case.fails_liveness());
             paragraphs.extend(
-                stall.map(|it| format!("The lock also stalled. {}", stall::paragraphs(plot, it).join(" "))),
+                stall.map(|stall| {
+                    format!("The lock also stalled. {}", stall::paragraphs(plot, stall).join(" "))
+                }),
             );
         }
     }
@@ -117,17 +127,19 @@ fn qualified_verdict(plot: &Plot<'_>, finding: &Finding) -> String {
         }
         (Certainty::Estimated, _) => {
             let verdict = verdict(plot, finding);
-            let (first, rest) = verdict.split_at(1);
-            format!("Probably {}{rest} This rests on the estimated end of the lease.", first.to_lowercase())
+            let (initial, rest) = verdict.split_at(1);
+            format!("Probably {}{rest} This rests on the estimated end of the lease.", initial.to_lowercase())
         }
     }
 }
 
+/// Names the blamed party and what it did. A known defect of the lock comes first, and specific cases precede the
+/// checker's general phrase.
 fn verdict(plot: &Plot<'_>, finding: &Finding) -> String {
     let service = plot.cast.service(finding.lock);
     let ledger = plot.cast.resource(finding.resource);
     let defect = plot.case.run.and_then(|run| run.config.lock.profile().defect);
-    if let Some(defect) = defect.filter(|it| it.explains(finding.blame)) {
+    if let Some(defect) = defect.filter(|defect| defect.explains(finding.blame)) {
         return match finding.blame {
             Blame::ClientBug { of, .. } => format!("The code of {}. {}", plot.cast.worker(of), defect.cause),
             _ => format!("The lock service. {}", defect.cause),
@@ -245,7 +257,7 @@ fn holder(plot: &Plot<'_>, finding: &Finding) -> String {
             "its server stays available",
         ),
     };
-    let name = finding.assumption.map(|it| format!(" ({})", it.phrase())).unwrap_or_default();
+    let name = finding.assumption.map(|assumption| format!(" ({})", assumption.phrase())).unwrap_or_default();
     format!("No code is at fault: {what}. A {term} assumes, but cannot enforce, that {assumption}{name}.")
 }
 
@@ -266,7 +278,8 @@ fn disruption(plot: &Plot<'_>, finding: &Finding) -> Option<String> {
         _ => disabled_node(fault).is_some_and(is_server),
     };
     let last = plot.case.suspects_until(ended_ns).find(is_relevant);
-    last.filter(|it| !matches!(it, Nemesis::HoldMessage { .. })).map(|it| stall::disruption(plot, it))
+    last.filter(|fault| !matches!(fault, Nemesis::HoldMessage { .. }))
+        .map(|fault| stall::disruption(plot, fault))
 }
 
 /// Returns the older holder, or the newer one if the finding has no older grant.
@@ -275,21 +288,21 @@ fn late_holder(plot: &Plot<'_>, finding: &Finding) -> Option<WorkerId> {
     plot.worker_of(hold)
 }
 
-/// Lists the other matching rules, omitting those that repeat a party and cause.
+/// Lists the other matching rules, omitting those that repeat a party and cause. `is_estimated` is `true` for a run
+/// on real servers.
 fn also(finding: &Finding, is_estimated: bool) -> Option<String> {
     let mut seen = vec![(finding.blame.party(), clause(finding.blame))];
     let mut clauses = Vec::new();
+    // Rule 1 blames a client whose request ended or altered another's tenure. The service only executed that request.
     let is_tampered = finding.rule == 1 || finding.also.iter().any(|&(rule, _)| rule == 1);
     for &(_, blame) in &finding.also {
-        // The service only executed the request for which rule 1 blames a client.
-        if is_tampered
-            && matches!(
-                blame,
-                Blame::Service(ServiceFault::EarlyEnd(
-                    EndCause::Released | EndCause::Deleted | EndCause::Extended
-                ))
-            )
-        {
+        let is_requested_end = matches!(
+            blame,
+            Blame::Service(ServiceFault::EarlyEnd(
+                EndCause::Released | EndCause::Deleted | EndCause::Extended
+            ))
+        );
+        if is_tampered && is_requested_end {
             continue;
         }
         let (party, clause) = (blame.party(), clause(blame));
@@ -306,6 +319,7 @@ fn also(finding: &Finding, is_estimated: bool) -> Option<String> {
     (!clauses.is_empty()).then(|| format!("In addition,{basis} {}.", enumeration(&clauses)))
 }
 
+/// Names a party for use within a sentence.
 pub(crate) fn name(party: Party) -> &'static str {
     match party {
         Party::Service => "the lock service",
@@ -324,7 +338,7 @@ pub(crate) fn names(analysis: &Analysis) -> String {
 }
 
 /// Points to the run's other findings, if any.
-pub(super) fn others(analysis: &Analysis) -> Option<String> {
+pub(super) fn other_findings_hint(analysis: &Analysis) -> Option<String> {
     match usize::try_from(analysis.findings_total.saturating_sub(1)).unwrap_or(usize::MAX) {
         0 => None,
         1 => Some("This run has one more finding: select either with --finding 1 or 2.".to_owned()),

@@ -1,4 +1,6 @@
-//! Display names and properties of workers, nodes, locks and resources.
+//! Looks up the display names and properties of a run's workers, nodes, locks and resources in its history's header.
+//!
+//! A lock or resource ID of `None` selects the first one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,6 +47,7 @@ impl<'a> Cast<'a> {
         enumeration(&names)
     }
 
+    /// Returns a worker's declaration in the header, which says how it renews and checks its lease.
     pub(super) fn policy(&self, worker: WorkerId) -> Option<&'a Worker> {
         self.header.workers.get(worker.0 as usize)
     }

@@ -1,4 +1,6 @@
 //! States which faults and settings a failure needs, and how that is known.
+//!
+//! The evidence is an [`Attribution`]: the result of experiments that repeat the run without each fault and setting.
 
 use fencepost_checker::Finding;
 use fencepost_checker::finding::FindingKind;
@@ -9,7 +11,7 @@ use fencepost_sim::fault::Fault;
 use super::plot::Plot;
 use super::wording::{count, enumeration};
 
-/// The most harmless faults that are named.
+/// Up to this many harmless faults are named. More are only counted.
 const NAMED_MAX: usize = 3;
 
 /// Returns the paragraph on the experiments, unless they only confirm that the run's one fault is the cause.
@@ -18,8 +20,8 @@ pub(super) fn paragraph(
     finding: Option<&Finding>,
     attribution: Option<&Attribution>,
 ) -> Option<String> {
-    let Some(it) = attribution else { return inferred(plot, finding) };
-    let failure = match finding.map(|it| it.kind) {
+    let Some(attribution) = attribution else { return inferred(plot, finding) };
+    let failure = match finding.map(|finding| finding.kind) {
         Some(FindingKind::Overlap) => "a double holder",
         Some(FindingKind::LostDebit | FindingKind::DestroyedUpdate) => "a lost update",
         Some(FindingKind::DoubleDebit) => "a double debit",
@@ -27,13 +29,14 @@ pub(super) fn paragraph(
         None => "an outage",
     };
     let group = |faults: &Vec<Fault>| Vec::from_iter(faults.iter().map(describe)).join(", together with ");
-    let (seeds, at_rest) = (it.seeds, it.failures_at_rest);
+    // "At rest" means without any fault.
+    let (seeds, at_rest) = (attribution.seeds, attribution.failures_at_rest);
     let without = match at_rest {
         0 => format!("none of {seeds} runs had {failure} of this kind"),
         _ => format!("only {at_rest} of {seeds} runs had {failure} of this kind"),
     };
     let has_faults = plot.case.run.is_some_and(|run| run.result.struck.contains(&true));
-    let mut sentences = Vec::from_iter(match &it.causes[..] {
+    let mut sentences = Vec::from_iter(match &attribution.causes[..] {
         [] if !has_faults => None,
         [] => Some(format!(
             "No fault is needed: without any, {at_rest} of {seeds} runs had {failure} of this kind."
@@ -41,7 +44,7 @@ pub(super) fn paragraph(
         [only] if only.len() > 1 => {
             Some(format!("Cause: {}. None of them is enough without the others.", group(only)))
         }
-        [_] if it.harmless.is_empty() && at_rest == 0 => None,
+        [_] if attribution.harmless.is_empty() && at_rest == 0 => None,
         [only] => Some(format!("Cause: {}. Without any fault, {without}.", group(only))),
         several => Some(format!(
             "Cause: each of these is enough for {failure}: {}.",
@@ -50,8 +53,8 @@ pub(super) fn paragraph(
     });
     // The experiments compare findings by how they come about, but outages only by their length.
     let recurring = if finding.is_some() { "It" } else { "An outage, though perhaps a different one," };
-    match &it.harmless[..] {
-        _ if it.causes.is_empty() => {}
+    match &attribution.harmless[..] {
+        _ if attribution.causes.is_empty() => {}
         [] => {}
         few if few.len() <= NAMED_MAX => sentences.push(format!(
             "{recurring} recurs without {}.",
@@ -61,14 +64,14 @@ pub(super) fn paragraph(
             sentences.push(format!("{recurring} recurs without the other {}.", count(many.len(), "fault")))
         }
     }
-    if it.is_rare && it.causes.iter().flatten().count() > 1 {
+    if attribution.is_rare && attribution.causes.iter().flatten().count() > 1 {
         sentences.push(
             "Few seeds fail in this way, so a fault may matter only by shifting the timing.".to_owned(),
         );
     }
     let subject = if sentences.is_empty() { "The failure" } else { "It" };
-    sentences.extend(needs(subject, &it.settings));
-    Some(sentences.join(" ")).filter(|it| !it.is_empty())
+    sentences.extend(needs(subject, &attribution.settings));
+    Some(sentences.join(" ")).filter(|paragraph| !paragraph.is_empty())
 }
 
 /// Says that no experiment supports the explanation, if faults may have a part in it.
@@ -86,7 +89,7 @@ fn describe(fault: &Fault) -> String {
     format!("the {}", in_full(fault))
 }
 
-/// States the settings at whose default a failure stops.
+/// States the settings that a failure needs: it stops if one of them has its default. `subject` names the failure.
 pub(crate) fn needs(subject: &str, settings: &[NeededSetting]) -> Option<String> {
     let describe = |NeededSetting { given, default }: &NeededSetting| match &**default {
         "default" => format!("{}={}", given.name, given.written),

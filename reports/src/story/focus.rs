@@ -1,4 +1,4 @@
-//! Selects the part of a run to show in detail.
+//! Selects the lines of a run's narrative to show in detail, and replaces the others with summaries.
 //!
 //! The window extends from the finding's older grant to the end of the anomaly. Without a finding it covers
 //! a long outage and the grants that faults affected, or else the first grants.
@@ -18,9 +18,10 @@ use super::{Emphasis, Step};
 /// The number of grants shown for a run without faults or findings.
 const CALM_GRANTS: usize = 2;
 /// The maximum number of fault-affected grants shown for a run without findings.
-const TOUCHED_GRANTS: usize = 4;
+const AFFECTED_GRANTS_MAX: usize = 4;
 /// If more fault lines than this lie outside the window, only the first `FAULTS_OUTSIDE_OF_MANY` are shown.
 const FAULTS_OUTSIDE_MAX: usize = 8;
+/// The number of those lines that are shown if there are too many.
 const FAULTS_OUTSIDE_OF_MANY: usize = 4;
 
 /// The selection of lines to show.
@@ -40,15 +41,15 @@ impl<'a> Focus<'a> {
         let found = plot.case.finding(number);
         let (number, finding) = found.map_or((0, None), |(number, finding)| (number, Some(finding)));
         let stall = plot.stall.as_ref().filter(|_| finding.is_none());
-        let outage = stall.and_then(|it| Focus::on(it, narrator));
-        if narrator.touched.is_empty()
+        let outage = stall.and_then(|stall| Focus::on_outage(stall, narrator));
+        if narrator.affected.is_empty()
             && let Some(outage) = outage
         {
             return outage;
         }
         let mut in_full: BTreeSet<Hold> = match finding {
             Some(finding) => [finding.older, finding.newer].into_iter().flatten().collect(),
-            None => narrator.touched.iter().copied().take(TOUCHED_GRANTS).collect(),
+            None => narrator.affected.iter().copied().take(AFFECTED_GRANTS_MAX).collect(),
         };
         if in_full.is_empty() && finding.is_none() {
             in_full = plot.chronicle.grants.iter().take(CALM_GRANTS).map(|grant| grant.hold).collect();
@@ -58,14 +59,14 @@ impl<'a> Focus<'a> {
             line.hold.is_some_and(|hold| subjects.contains(&hold))
                 || finding.is_some_and(|finding| finding.index == line.step.index && !line.is_takeover)
         };
-        let begins = |line: &Line| {
-            is_about(line) && matches!(line.action, Some(Action::Granted | Action::Acquired { .. }))
-        };
-        let calm = finding.is_none() && narrator.touched.is_empty();
-        let first = narrator.lines.iter().position(|line| begins(line) && !calm);
+        // The window opens where a subject is granted. For a run without faults or findings, it opens at the first
+        // line about one.
+        let is_calm = finding.is_none() && narrator.affected.is_empty();
+        let first = narrator.lines.iter().position(|line| is_about(line) && line.is_grant() && !is_calm);
         let first = first.or_else(|| narrator.lines.iter().position(is_about));
         let last = narrator.lines.iter().rposition(is_about);
         let mut window = first.zip(last);
+        // If a later write happens to restore the overwritten debits, extend the window to the end of its grant.
         if let Some((first, last)) = window
             && finding.is_some_and(|finding| plot.cast.has_service(finding.lock))
             && let Some(hold) = restoring_grant(narrator, first, last)
@@ -76,7 +77,7 @@ impl<'a> Focus<'a> {
         }
         // Include the grant after the older one: it shows how a second holder appeared.
         let older = in_full.iter().filter_map(|&hold| plot.chronicle.place(hold)).min();
-        if let Some((first, last)) = window.filter(|_| !calm) {
+        if let Some((first, last)) = window.filter(|_| !is_calm) {
             let next = narrator.lines[first..=last].iter().filter_map(|line| line.hold).find(|&hold| {
                 let place = plot.chronicle.place(hold);
                 place.is_some() && place == older.map(|older| older + 1)
@@ -85,18 +86,23 @@ impl<'a> Focus<'a> {
         }
         if let Some(outage) = outage {
             in_full.extend(outage.in_full);
-            window = window.into_iter().chain(outage.window).reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
+            window = match (window, outage.window) {
+                (Some((first, last)), Some((from, to))) => Some((first.min(from), last.max(to))),
+                (window, outage_window) => window.or(outage_window),
+            };
         }
         Focus { finding, number, window, in_full }
     }
 
     /// Focuses on an outage: from the grant that held the lock to the acquire that ended the wait.
-    fn on(stall: &Stall, narrator: &Narrator<'_>) -> Option<Self> {
-        let (blocker, successor) = (stall.blocker.map(|it| it.hold), stall.successor.map(|(.., hold)| hold));
-        let is_granted = |line: &Line| matches!(line.action, Some(Action::Granted | Action::Acquired { .. }));
+    fn on_outage(stall: &Stall, narrator: &Narrator<'_>) -> Option<Self> {
+        let blocker = stall.blocker.map(|blocker| blocker.hold);
+        let successor = stall.successor.map(|(.., hold)| hold);
         let first = narrator.lines.iter().position(|line| {
-            line.step.time_ns >= stall.outage.from_ns && (line.hold.is_none() || line.hold == successor)
-                || blocker.is_some() && line.hold == blocker && is_granted(line)
+            let is_in_outage =
+                line.step.time_ns >= stall.outage.from_ns && (line.hold.is_none() || line.hold == successor);
+            let grants_blocker = blocker.is_some() && line.hold == blocker && line.is_grant();
+            is_in_outage || grants_blocker
         })?;
         let end_ns = stall.successor.map_or(u64::MAX, |(ns, ..)| ns);
         let acquired = narrator.lines.iter().position(|line| {
@@ -112,10 +118,11 @@ impl<'a> Focus<'a> {
     pub(super) fn steps(&self, plot: &Plot<'_>, narrator: &Narrator<'_>) -> Vec<Step> {
         let mut shown: Vec<Shown<'_>> = Vec::new();
         let mut left_out: Vec<&Line> = Vec::new();
-        let mut faults = self.shown_like_faults(narrator, |line| line.step.emphasis == Emphasis::Fault);
-        faults.extend(self.shown_like_faults(narrator, |line| line.is_takeover));
+        // Faults and takeovers belong to no grant, and are shown outside the window too.
+        let mut always_shown = self.positions_to_show(narrator, |line| line.step.emphasis == Emphasis::Fault);
+        always_shown.extend(self.positions_to_show(narrator, |line| line.is_takeover));
         for (position, line) in narrator.lines.iter().enumerate() {
-            if faults.contains(&position) || self.is_shown(position, line) {
+            if always_shown.contains(&position) || self.is_shown(position, line) {
                 let gap = self.gap(position);
                 shown.extend(summary::of(plot, &left_out, gap).map(Shown::Summary));
                 left_out.clear();
@@ -130,22 +137,26 @@ impl<'a> Focus<'a> {
     }
 
     /// Returns the lines of one kind to show: all within the window, and a limited number outside it.
-    fn shown_like_faults(&self, narrator: &Narrator<'_>, is_of_kind: fn(&Line) -> bool) -> BTreeSet<usize> {
-        let is_within =
-            |position: &usize| self.window.is_some_and(|(first, last)| (first..=last).contains(position));
-        let faults = narrator.lines.iter().enumerate().filter(|(_, line)| is_of_kind(line));
+    fn positions_to_show(&self, narrator: &Narrator<'_>, is_of_kind: fn(&Line) -> bool) -> BTreeSet<usize> {
+        let of_kind = narrator.lines.iter().enumerate().filter(|(_, line)| is_of_kind(line));
         let (within, outside): (Vec<usize>, Vec<usize>) =
-            faults.map(|(position, _)| position).partition(is_within);
+            of_kind.map(|(position, _)| position).partition(|&position| self.is_in_window(position));
         let outside_shown =
             if outside.len() > FAULTS_OUTSIDE_MAX { FAULTS_OUTSIDE_OF_MANY } else { outside.len() };
         within.into_iter().chain(outside.into_iter().take(outside_shown)).collect()
     }
 
+    fn is_in_window(&self, position: usize) -> bool {
+        self.window.is_some_and(|(first, last)| (first..=last).contains(&position))
+    }
+
+    /// Returns `true` if a line is in the window, and either concerns no grant out of focus or reports an anomaly
+    /// that happened or was prevented.
     fn is_shown(&self, position: usize, line: &Line) -> bool {
-        let is_within = self.window.is_some_and(|(first, last)| (first..=last).contains(&position));
         let is_in_focus = |hold: Hold| self.in_full.contains(&hold);
         let is_needed = line.hold.is_none_or(is_in_focus) && line.beside.is_none_or(is_in_focus);
-        is_within && (is_needed || matches!(line.step.emphasis, Emphasis::Harm | Emphasis::Averted))
+        self.is_in_window(position)
+            && (is_needed || matches!(line.step.emphasis, Emphasis::Harm | Emphasis::Averted))
     }
 
     /// Locates the gap that ends just before `position`.

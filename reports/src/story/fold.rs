@@ -1,4 +1,7 @@
-//! Collapses repeated actions, and cycles of steps, into one line.
+//! Shortens a story by collapsing its repetitions, in two passes.
+//!
+//! [`folded`] counts a repeated action in one line, as in `renews its lease 5 times until 20.000 s`.
+//! [`without_cycles`] keeps only the first round of a sequence of steps that repeats.
 
 use super::narrator::{Line, Repeat};
 use super::wording::instant;
@@ -39,19 +42,22 @@ pub(super) fn folded(shown: Vec<Shown<'_>>) -> Vec<Step> {
 
 /// Folds consecutive repeatable lines, which may interleave several clients.
 fn fold(repeats: &[&Line]) -> Vec<Step> {
-    let kinds = group(
-        repeats.iter().map(|&it| ((it.hold, &it.step.actor, it.repeat.as_ref().map(|it| &it.before)), it)),
-    );
-    let one = |line: &&Line| line.step.clone();
-    let lines = |kind: &Vec<&Line>| match (kind.first(), kind.last()) {
-        (Some(first), Some(last)) if kind.len() >= FOLDED_MIN => vec![collapse(first, last, kind.len())],
-        _ => kind.iter().map(one).collect(),
-    };
-    let mut steps: Vec<Step> = kinds.iter().flat_map(|(_, kind)| lines(kind)).collect();
+    let similar_lines = group(repeats.iter().map(|&line| {
+        let action = line.repeat.as_ref().map(|repeat| &repeat.before);
+        ((line.hold, &line.step.actor, action), line)
+    }));
+    let mut steps = Vec::new();
+    for (_, lines) in similar_lines {
+        match lines[..] {
+            [first, .., last] if lines.len() >= FOLDED_MIN => steps.push(collapse(first, last, lines.len())),
+            _ => steps.extend(lines.iter().map(|line| line.step.clone())),
+        }
+    }
     steps.sort_by_key(|step| (step.time_ns, step.index));
     steps
 }
 
+/// Returns one step, at the time of `first`, that counts the repetitions up to `last`.
 fn collapse(first: &Line, last: &Line, times: usize) -> Step {
     let Some(Repeat { before, after }) = &last.repeat else { return first.step.clone() };
     let until = instant(last.step.time_ns);
@@ -86,7 +92,8 @@ pub(super) fn without_cycles(steps: &[Step], finding: Option<u64>) -> Vec<Step> 
     shown
 }
 
-/// Returns the period and number of rounds of the cycle that covers the longest prefix of `shapes`.
+/// Returns the period and number of rounds of the cycle at the start of `shapes` that saves the most steps. A shape
+/// of `None` is a step that must stay, so no cycle includes it.
 fn longest_cycle(shapes: &[Option<String>]) -> Option<(usize, usize)> {
     let rounds = |period| {
         let is_like_first = |round: &&[Option<String>]| shapes.starts_with(round) && !round.contains(&None);

@@ -1,6 +1,7 @@
 //! Turns each significant history entry into a line, in one pass.
 //!
-//! The result covers the whole run. `focus` then selects the lines to show.
+//! [`Narrator::narrate`] passes each entry to an `on_…` method in `sentences`, which updates the state and may append
+//! a [`Line`]. The result covers the whole run. `focus` then selects the lines to show.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,12 +19,13 @@ pub(super) struct Narrator<'a> {
     pub(super) state: RunState<'a>,
     pub(super) lines: Vec<Line>,
     /// Grants that a fault affected.
-    pub(super) touched: BTreeSet<Hold>,
+    pub(super) affected: BTreeSet<Hold>,
     pub(super) near_misses: Vec<NearMiss>,
     /// Indices of the lines that restore overwritten debits.
     pub(super) repairs: Vec<usize>,
     /// The index of each request's "sends" line, which is dropped if the request is accepted promptly.
     pub(super) sent: BTreeMap<OpId, usize>,
+    /// The reason for which a resource rejected each request.
     pub(super) refusals: BTreeMap<OpId, RefuseReason>,
     /// Locks that a server cannot currently grant, and whether a lock-delay is the reason.
     pub(super) blocked: BTreeMap<(NodeId, LockId), bool>,
@@ -70,18 +72,23 @@ pub(super) struct Repeat {
 pub(super) enum Action {
     /// The service granted the lock, but the client did not learn of it promptly.
     Granted,
+    /// A client learnt that it holds the lock.
     Acquired {
         worker: WorkerId,
         token: Option<u64>,
     },
+    /// The resource accepted a write or charge.
     Booked {
         worker: WorkerId,
         debit: DebitId,
     },
+    /// A client skipped a job that was already done.
     FoundCharged {
         worker: WorkerId,
     },
+    /// A holder stopped, because it lost the lock or reached its deadline.
     GaveUp,
+    /// The resource rejected a request.
     Refused,
     FaultFired,
 }
@@ -89,6 +96,7 @@ pub(super) enum Action {
 /// A stale write that a `write` fence rejected only because the newer holder had already written.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NearMiss {
+    /// The sender of the stale write.
     pub(super) late: WorkerId,
     pub(super) newer: WorkerId,
     /// The time of the newer holder's read. From then until `wrote_ns`, the stale write would have succeeded.
@@ -97,12 +105,18 @@ pub(super) struct NearMiss {
 }
 
 impl Line {
+    /// Returns `true` if the line reports that the lock is granted or acquired.
+    pub(super) fn is_grant(&self) -> bool {
+        matches!(self.action, Some(Action::Granted | Action::Acquired { .. }))
+    }
+
     /// Sets the grant that the line describes.
     pub(super) fn about(&mut self, hold: Option<Hold>) -> &mut Self {
         self.hold = hold;
         self
     }
 
+    /// Sets a second grant that must be in focus for the line to be shown.
     pub(super) fn beside(&mut self, hold: Option<Hold>) -> &mut Self {
         self.beside = hold;
         self
@@ -113,8 +127,9 @@ impl Line {
         self
     }
 
+    /// Raises the line's emphasis to at least `emphasis`.
     pub(super) fn emphasis(&mut self, emphasis: Emphasis) -> &mut Self {
-        if weight(emphasis) > weight(self.step.emphasis) {
+        if priority(emphasis) > priority(self.step.emphasis) {
             self.step.emphasis = emphasis;
         }
         self
@@ -145,7 +160,7 @@ impl Line {
 }
 
 /// Returns the priority of an emphasis. A line takes the highest that applies.
-fn weight(emphasis: Emphasis) -> u8 {
+fn priority(emphasis: Emphasis) -> u8 {
     match emphasis {
         Emphasis::Plain => 0,
         Emphasis::Summary => 1,
@@ -157,12 +172,13 @@ fn weight(emphasis: Emphasis) -> u8 {
 }
 
 impl<'a> Narrator<'a> {
+    /// Narrates the whole run.
     pub(super) fn of(plot: &'a Plot<'a>) -> Self {
         let mut narrator = Narrator {
             plot,
             state: RunState::new(&plot.chronicle),
             lines: Vec::new(),
-            touched: BTreeSet::new(),
+            affected: BTreeSet::new(),
             blocked: BTreeMap::new(),
             near_misses: Vec::new(),
             repairs: Vec::new(),
@@ -173,13 +189,15 @@ impl<'a> Narrator<'a> {
             unwatched: BTreeSet::new(),
             begun: BTreeMap::new(),
         };
-        let mut takeovers =
-            plot.servers.iter().flat_map(|all| all.takeovers.iter().map(move |it| (all, it))).peekable();
+        let mut takeovers = plot.servers.iter().flat_map(|servers| &servers.takeovers).peekable();
         for (position, entry) in plot.entries.iter().enumerate() {
             narrator.state.advance(entry.index);
+            // Ignored deadlines and takeovers have no entries, so their lines go before the next entry's, by time.
             let earlier = narrator.lines.len();
             narrator.on_ignored_deadlines(entry);
-            while let Some((servers, takeover)) = takeovers.next_if(|(_, it)| it.time_ns <= entry.time_ns) {
+            while let Some(servers) = &plot.servers
+                && let Some(takeover) = takeovers.next_if(|takeover| takeover.time_ns <= entry.time_ns)
+            {
                 narrator.on_takeover(servers, takeover, entry);
             }
             narrator.lines[earlier..].sort_by_key(|line| line.step.time_ns);
@@ -199,7 +217,7 @@ impl<'a> Narrator<'a> {
     /// Removes redundant lines and adjusts the indices in `repairs`.
     fn drop_merged(&mut self) {
         let merged: Vec<usize> =
-            (0..).zip(&self.lines).filter(|(_, it)| it.is_merged).map(|(at, _)| at).collect();
+            (0..).zip(&self.lines).filter(|(_, line)| line.is_merged).map(|(at, _)| at).collect();
         for repair in &mut self.repairs {
             *repair -= merged.partition_point(|at| at < repair);
         }
@@ -225,6 +243,7 @@ impl<'a> Narrator<'a> {
         &mut self.lines[last]
     }
 
+    /// Reports the entry at `position` in the history.
     fn narrate(&mut self, position: usize, entry: &Entry) {
         match &entry.event {
             Event::Invoke(op) => match op.f {

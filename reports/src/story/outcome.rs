@@ -1,9 +1,9 @@
-//! The closing section that compares the final ledger with the expected one.
+//! Writes a story's `Outcome` section. It compares the final ledger with the expected one, and reports unfinished
+//! work, overwritten writes, double holders and outages.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_checker::Analysis;
-use fencepost_checker::analysis::Outage;
 use fencepost_checker::chronicle::{Account, DebitEnd, DebitFate};
 use fencepost_checker::history::{DebitId, JobId, LockId, ResourceId};
 use fencepost_models::workload::{Pace, Words};
@@ -36,19 +36,7 @@ pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analy
     paragraphs.extend(skipped_ticks(plot, analysis));
     paragraphs.extend(overwritten(plot));
     paragraphs.extend(double_holders(plot, analysis));
-    // A finding usually comes with the wait for one lease, which is not news.
-    let lease_ns = plot.cast.lock(None).filter(|it| !it.by_session).map_or(0, |it| it.ttl_ns);
-    let shortest_ns = if analysis.findings.is_empty() { 0 } else { lease_ns.saturating_mul(2) };
-    let is_notable =
-        |it: &Outage| plot.case.fails_liveness() || it.duration_ns() >= shortest_ns.max(Case::HANDOVER_NS);
-    paragraphs.extend(plot.stall.as_ref().map(|it| it.outage).filter(is_notable).map(|outage| {
-        let rest = if plot.case.availability.open == Some(outage) { "at least " } else { "" };
-        format!(
-            "From {}, no client could get the lock for {rest}{}.",
-            instant(outage.from_ns),
-            stall::wait(outage.duration_ns())
-        )
-    }));
+    paragraphs.extend(notable_outage(plot, analysis));
     paragraphs.extend(stall::judgement(plot));
     // A finding already shows how its holder lost the lock.
     if analysis.findings.is_empty() && plot.case.availability.locks_lost > 0 {
@@ -59,6 +47,20 @@ pub(super) fn section(plot: &Plot<'_>, narrator: &Narrator<'_>, analysis: &Analy
         paragraphs.push(format!("A live holder lost the lock {times}."));
     }
     Section { title: "Outcome".to_owned(), paragraphs }
+}
+
+/// Reports the run's outage, if it is a liveness failure or longer than an ordinary handover.
+fn notable_outage(plot: &Plot<'_>, analysis: &Analysis) -> Option<String> {
+    let outage = plot.stall.as_ref()?.outage;
+    // A finding usually comes with the wait for one lease, so an outage must then last two leases to be reported.
+    let lease_ns = plot.cast.lock(None).filter(|lock| !lock.by_session).map_or(0, |lock| lock.ttl_ns);
+    let shortest_ns = if analysis.findings.is_empty() { 0 } else { lease_ns.saturating_mul(2) };
+    if !plot.case.fails_liveness() && outage.duration_ns() < shortest_ns.max(Case::HANDOVER_NS) {
+        return None;
+    }
+    let bound = if plot.case.availability.open == Some(outage) { "at least " } else { "" };
+    let (from, wait) = (instant(outage.from_ns), stall::wait(outage.duration_ns()));
+    Some(format!("From {from}, no client could get the lock for {bound}{wait}."))
 }
 
 /// Describes the final state of one ledger.
@@ -148,14 +150,14 @@ fn difference(fates: &[&DebitFate], ledger: &Account, is_unfinished: bool) -> St
     let due = fates.iter().filter(|fate| matches!(fate.end, DebitEnd::Booked | DebitEnd::Lost));
     let due: BTreeMap<JobId, i128> =
         due.map(|fate| (fate.debit.invoice, i128::from(fate.debit.amount))).collect();
-    let right = due.values().fold(ledger.start, |balance, amount| balance.saturating_sub(*amount));
-    match ledger.balance.saturating_sub(right) {
+    let expected = due.values().fold(ledger.start, |balance, amount| balance.saturating_sub(*amount));
+    match ledger.balance.saturating_sub(expected) {
         0 if is_unfinished => " The balance is correct for the applied debits.".to_owned(),
         0 => " The balance is correct.".to_owned(),
-        wrong if wrong > 0 => {
-            format!(" The balance should be {}: it is {} too high.", money(right), money(wrong))
+        excess if excess > 0 => {
+            format!(" The balance should be {}: it is {} too high.", money(expected), money(excess))
         }
-        wrong => format!(" The balance should be {}: it is {} too low.", money(right), money(-wrong)),
+        excess => format!(" The balance should be {}: it is {} too low.", money(expected), money(-excess)),
     }
 }
 
@@ -198,7 +200,9 @@ fn given_up(plot: &Plot<'_>, analysis: &Analysis) -> Option<String> {
     Some(format!("{}\u{a0}{job}{plural} {were} abandoned.", capitalised(&in_words(number))))
 }
 
-/// Returns the number of ticks that every client skipped, as a scheduler does while the lock is held.
+/// Returns the number of ticks that every client skipped by design, as a scheduler does while the lock is held.
+///
+/// It is 0 if the run stalled or hit its time limit, where a missed tick counts as unfinished work.
 fn skipped(plot: &Plot<'_>, analysis: &Analysis) -> u64 {
     let is_by_design = plot.workload.pace == Pace::AtEachTick
         && !plot.case.fails_liveness()
@@ -208,7 +212,7 @@ fn skipped(plot: &Plot<'_>, analysis: &Analysis) -> u64 {
 }
 
 fn skipped_ticks(plot: &Plot<'_>, analysis: &Analysis) -> Option<String> {
-    let number = usize::try_from(skipped(plot, analysis)).ok().filter(|it| *it > 0)?;
+    let number = usize::try_from(skipped(plot, analysis)).ok().filter(|ticks| *ticks > 0)?;
     let ticks = count(number, plot.words().job);
     Some(format!("{ticks} {} skipped, because no client obtained the lock then.", was_or_were(number)))
 }
@@ -273,7 +277,8 @@ fn started_only(plot: &Plot<'_>, narrator: &Narrator<'_>) -> Option<String> {
 
 /// Counts the distinct overwritten writes, including those that were later restored.
 fn overwritten(plot: &Plot<'_>) -> Option<String> {
-    let gone: BTreeSet<&DebitId> = plot.chronicle.bookings.values().flat_map(|it| &it.gone).collect();
+    let gone: BTreeSet<&DebitId> =
+        plot.chronicle.bookings.values().flat_map(|booking| &booking.gone).collect();
     let what = match gone.len() {
         0 => return None,
         1 => "one write was overwritten".to_owned(),

@@ -1,4 +1,7 @@
-//! The few steps that decide any run, taken from its full narrative.
+//! Outlines a run: picks the few decisive lines of its full narrative, and words them more briefly.
+//!
+//! An outline follows two or three grants, its [`subjects`]. Each line that bears on them gets a [`Weight`], and the
+//! most important ones are kept, in chronological order. Closing sentences state what those steps do not show.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +11,7 @@ use fencepost_checker::history::{EndCause, Event, F, Hold};
 use fencepost_models::internal::{NodeRole, Note};
 use fencepost_models::workload::Harm;
 use fencepost_scenarios::expectation::Count;
-use fencepost_scenarios::verdict::Case;
+use fencepost_scenarios::verdict::{Case, Stall};
 
 use super::focus::Focus;
 use super::narrator::{Action, Line, Narrator};
@@ -19,7 +22,7 @@ use super::{Emphasis, Step, blame, stall};
 use crate::cluster::Cluster;
 use crate::numbers::counted;
 
-/// The most steps of a story, and of the version for a screen with little room.
+/// The maximum number of steps that an outline keeps: normally, and on a screen with little room.
 const LENGTHS: [usize; 2] = [11, 6];
 
 /// How much a step adds to the story, from most to least.
@@ -32,7 +35,7 @@ enum Weight {
     Context,
 }
 
-/// A step that may be told.
+/// A step that the outline may include.
 #[derive(Clone)]
 struct Candidate {
     weight: Weight,
@@ -47,8 +50,10 @@ pub(crate) struct Outline {
     pub(crate) ending: String,
 }
 
-/// Outlines a run at each of the [`LENGTHS`]. It follows the numbered `finding`, or the worst one, or else the fault. `count`
-/// is what the scenario is about, if it says so.
+/// Outlines a run at each of the [`LENGTHS`].
+///
+/// It follows the numbered `finding`, or the worst one, or else the fault. `count` is the measure that the scenario
+/// is about, if it names one.
 pub(crate) fn outlines(
     case: Case<'_>,
     cluster: Option<&Cluster>,
@@ -58,15 +63,15 @@ pub(crate) fn outlines(
     let plot = &Plot::new(case, &case, cluster);
     let narrator = Narrator::of(plot);
     let finding = Focus::of(plot, &narrator, finding).finding;
-    let story = Selection {
+    let selection = Selection {
         plot,
         lines: &narrator.lines,
         finding,
         count,
         holds: subjects(plot, &narrator, finding, count),
     };
-    let candidates = story.candidates();
-    LENGTHS.map(|length| story.outline(candidates.clone(), length))
+    let candidates = selection.candidates();
+    LENGTHS.map(|length| selection.outline(candidates.clone(), length))
 }
 
 /// The part of a run that a story follows.
@@ -75,6 +80,7 @@ struct Selection<'a> {
     lines: &'a [Line],
     finding: Option<&'a Finding>,
     count: Option<Count>,
+    /// The grants that the outline follows.
     holds: Vec<Hold>,
 }
 
@@ -83,17 +89,24 @@ impl Selection<'_> {
         line.hold.is_some_and(|hold| self.holds.contains(&hold))
     }
 
+    /// Returns the history's event at a line's index.
     fn event_of(&self, line: &Line) -> &Event {
         let entries = self.plot.entries;
         let position = entries.partition_point(|entry| entry.index < line.step.index);
         &entries[position.min(entries.len() - 1)].event
     }
 
+    /// Returns `true` if a line reports how something turned out: a counted [`Action`], a prevented anomaly, or a
+    /// write that failed or is indeterminate.
     fn is_outcome(&self, line: &Line) -> bool {
-        let has_no_success = matches!(self.event_of(line), Event::Info(op) | Event::Fail(op) if matches!(op.f, F::Write | F::Charge));
+        let has_no_success = match self.event_of(line) {
+            Event::Info(op) | Event::Fail(op) => matches!(op.f, F::Write | F::Charge),
+            _ => false,
+        };
         has_no_success || line.action.is_some() || line.step.emphasis == Emphasis::Averted
     }
 
+    /// Returns `true` if the finding is damage to the data, and not only a double holder.
     fn has_harm(&self) -> bool {
         self.finding.is_some_and(|finding| finding.kind != FindingKind::Overlap)
     }
@@ -101,13 +114,17 @@ impl Selection<'_> {
     /// Returns the steps that bear on the story, in order.
     fn candidates(&self) -> Vec<Candidate> {
         let lines = self.lines;
+        // The outline ends at the damage, or else at the last outcome of its grants. With fewer than two of them, it
+        // covers the rest of the run.
         let last = match self.finding.filter(|_| self.has_harm()) {
             Some(finding) => lines.iter().rposition(|line| line.step.index <= finding.index),
             None if self.holds.len() < 2 => None,
             None => lines.iter().rposition(|line| self.is_subject(line) && self.is_outcome(line)),
         };
         let first = lines.iter().position(|line| self.is_subject(line)).unwrap_or(0);
-        let (mut candidates, mut told): (Vec<Candidate>, _) = (Vec::new(), BTreeSet::new());
+        let mut candidates = Vec::new();
+        // Apart from faults, each text appears once for each grant.
+        let mut seen = BTreeSet::new();
         for (position, line) in lines.iter().enumerate().take(last.map_or(usize::MAX, |last| last + 1)) {
             let Some(weight) = self.weight(line, position >= first) else { continue };
             let step = self.shortened(line);
@@ -115,7 +132,7 @@ impl Selection<'_> {
             let is_routine_write = matches!(line.action, Some(Action::Booked { .. })) && step.note.is_none();
             let key =
                 if is_routine_write && weight != Weight::Finding { String::new() } else { step.text.clone() };
-            if step.emphasis == Emphasis::Fault || told.insert((line.hold, key)) {
+            if step.emphasis == Emphasis::Fault || seen.insert((line.hold, key)) {
                 candidates.push(Candidate { weight, position, step });
             }
         }
@@ -124,7 +141,8 @@ impl Selection<'_> {
         merged(candidates)
     }
 
-    /// `has_begun` says whether the first grant of the story has been mentioned.
+    /// Returns the importance of a line, or `None` if it has no bearing on the outline. `has_begun` says whether
+    /// the first grant of the story has been mentioned.
     fn weight(&self, line: &Line, has_begun: bool) -> Option<Weight> {
         let event = self.event_of(line);
         Some(match (line.step.emphasis, event) {
@@ -140,6 +158,7 @@ impl Selection<'_> {
             (_, Event::Block(_)) if self.finding.is_none() && self.explains_outage(line) => Weight::Turn,
             _ if !self.is_subject(line) => return None,
             _ if self.is_outcome(line) || line.key_note.is_some() => Weight::Decisive,
+            // A routine release is only context. An end for any other reason, or by an acquire, is decisive.
             (_, Event::End(end)) if end.cause != EndCause::Released || self.plot.is_acquire(end.by.op) => {
                 Weight::Decisive
             }
@@ -158,15 +177,14 @@ impl Selection<'_> {
         stall.is_some_and(|stall| (stall.outage.from_ns..=stall.outage.to_ns).contains(&line.step.time_ns))
     }
 
-    /// Returns the steps within an acquire, which the history does not record, if they left a grant without a holder.
+    /// Returns the steps within an acquire that left a grant without a holder, and so caused the outage.
+    ///
+    /// A history records an acquire as one operation, so these steps come from the notes of the client's model.
     fn unrecorded_requests(&self) -> Vec<Candidate> {
         let Plot { stall, cast, .. } = self.plot;
-        let blocker = stall
-            .as_ref()
-            .filter(|_| self.finding.is_none())
-            .and_then(|stall| Some((stall.blocker?.worker?, stall)));
-        let Some((worker, stall)) = blocker else { return Vec::new() };
-        let Some(node) = cast.policy(worker).map(|worker| worker.node) else { return Vec::new() };
+        let Some(stall) = stall.as_ref().filter(|_| self.finding.is_none()) else { return Vec::new() };
+        let Some(worker) = stall.blocker.and_then(|blocker| blocker.worker) else { return Vec::new() };
+        let Some(node) = cast.machine_of(worker) else { return Vec::new() };
         let steps = [
             (Note::Resend, "gets no response, and sends the same request again"),
             (Note::CleanUp, "gets no response, and sends a release in case it has the lock"),
@@ -193,7 +211,8 @@ impl Selection<'_> {
             let between = self.lines.get(from..candidate.position).unwrap_or_default();
             let others =
                 Vec::from_iter(between.iter().filter(|line| line.hold.is_some() && !self.is_subject(line)));
-            let has_begun = kept[..index].iter().any(|told| self.is_subject(&self.lines[told.position]));
+            let has_begun =
+                kept[..index].iter().any(|earlier| self.is_subject(&self.lines[earlier.position]));
             // With several locks, the others need not concern this one.
             if has_begun && self.plot.cast.header().locks.len() == 1 {
                 steps.extend(summary::holders(self.plot, &others));
@@ -202,12 +221,10 @@ impl Selection<'_> {
         }
         let mut sentences = self.ending(&steps);
         // No step can show a job that never began.
-        let missed = self
-            .count
-            .filter(|count| *count == Count::JobsMissed)
-            .map(|count| count.of(self.plot.case.analysis));
-        let noun = self.plot.workload.words.job;
-        sentences.extend(missed.map(|missed| format!("The clients missed {}.", counted(missed, noun))));
+        if self.count == Some(Count::JobsMissed) {
+            let missed = Count::JobsMissed.of(self.plot.case.analysis);
+            sentences.push(format!("The clients missed {}.", counted(missed, self.plot.words().job)));
+        }
         if omitted.iter().any(|candidate| candidate.step.emphasis == Emphasis::Fault) {
             sentences.push("Some steps are left out above.".to_owned());
         }
@@ -224,6 +241,7 @@ impl Selection<'_> {
             (Some(Action::Acquired { token, .. }), event)
                 if cast.has_service(None) && cast.header().locks.len() == 1 =>
             {
+                // Tokens are mentioned only if the fence compares them, or the scenario is about them.
                 let has_tokens = cast.promise().has_bar() || self.count == Some(Count::TokenFaults);
                 let token = token
                     .filter(|_| has_tokens)
@@ -271,7 +289,7 @@ impl Selection<'_> {
 
     /// States what the steps leave open.
     fn ending(&self, steps: &[Step]) -> Vec<String> {
-        let Plot { case, stall, cast, chronicle, .. } = self.plot;
+        let Plot { case, stall, .. } = self.plot;
         let is_harmless = case.finding(None).is_some_and(|(_, worst)| worst.kind == FindingKind::Overlap);
         match self.finding.map(|finding| finding.kind) {
             Some(FindingKind::Overlap) if is_harmless => {
@@ -286,40 +304,38 @@ impl Selection<'_> {
             Some(_) if steps.iter().any(|step| step.emphasis == Emphasis::Harm) => Vec::new(),
             Some(kind) => vec![format!("The result is {}.", harm(kind))],
             None => {
-                let outage = stall.as_ref().map(|stall| {
-                    let bound = if stall.is_open { "at least " } else { "" };
-                    let (from, wait) =
-                        (instant(stall.outage.from_ns), stall::wait(stall.outage.duration_ns()));
-                    let is_unknown = |hold| {
-                        let mut beliefs = chronicle.grant(hold).into_iter().flat_map(|grant| &grant.believed);
-                        beliefs.all(|belief| belief.from.time_ns >= stall.outage.to_ns)
-                    };
-                    let owner = stall
-                        .blocker
-                        .filter(|blocker| is_unknown(blocker.hold))
-                        .and_then(|blocker| blocker.worker);
-                    let why = owner.map(|owner| format!(": {} owned it without knowing", cast.worker(owner)));
-                    format!(
-                        "From {from}, no client could get the lock for {bound}{wait}{}.",
-                        why.unwrap_or_default()
-                    )
-                });
+                let outage = stall.as_ref().map(|stall| self.outage_sentence(stall));
                 let safe = "This run had no double holder and no wrong debit.".to_owned();
                 [blame::breaches(case.analysis).unwrap_or(safe)].into_iter().chain(outage).collect()
             }
         }
     }
+
+    /// States how long an outage lasted, and names an owner that did not learn of its grant before the outage ended.
+    fn outage_sentence(&self, stall: &Stall) -> String {
+        let Plot { cast, chronicle, .. } = self.plot;
+        let bound = if stall.is_open { "at least " } else { "" };
+        let (from, wait) = (instant(stall.outage.from_ns), stall::wait(stall.outage.duration_ns()));
+        let is_unknown = |hold| {
+            let mut beliefs = chronicle.grant(hold).into_iter().flat_map(|grant| &grant.believed);
+            beliefs.all(|belief| belief.from.time_ns >= stall.outage.to_ns)
+        };
+        let owner =
+            stall.blocker.filter(|blocker| is_unknown(blocker.hold)).and_then(|blocker| blocker.worker);
+        let why = owner.map(|owner| format!(": {} owned it without knowing", cast.worker(owner)));
+        format!("From {from}, no client could get the lock for {bound}{wait}{}.", why.unwrap_or_default())
+    }
 }
 
-/// Tells the same fault of several nodes once, if nothing else that is told comes between.
+/// Merges consecutive steps that report the same fault of different nodes.
 fn merged(candidates: Vec<Candidate>) -> Vec<Candidate> {
     let is_fault = |candidate: &Candidate| candidate.step.emphasis == Emphasis::Fault;
     let is_same = |one: &Candidate, next: &Candidate| {
         is_fault(one) && one.step.text == next.step.text && one.step.actor != next.step.actor
     };
     let merge = |same: &[Candidate]| {
-        let (mut first, others) =
-            (same[0].clone(), Vec::from_iter(same[1..].iter().map(|other| other.step.actor.clone())));
+        let mut first = same[0].clone();
+        let others = Vec::from_iter(same[1..].iter().map(|other| other.step.actor.clone()));
         if !others.is_empty() {
             first.step.text += &format!("; likewise {}", enumeration(&others));
         }
@@ -328,26 +344,36 @@ fn merged(candidates: Vec<Candidate>) -> Vec<Candidate> {
     candidates.chunk_by(is_same).map(merge).collect()
 }
 
-/// Returns the grants that the story follows: those behind the finding, or else the two around a bad token, the outage or the fault.
+/// Returns the grants that the outline follows: those behind the finding, or else the two around the turning point.
 fn subjects(
     plot: &Plot<'_>,
     narrator: &Narrator<'_>,
     finding: Option<&Finding>,
     count: Option<Count>,
 ) -> Vec<Hold> {
-    if let Some(finding) = finding {
-        let mut holds = Vec::from_iter(finding.older.into_iter().chain(finding.newer));
-        // The request of a third grant may have ended one of the two.
-        let culprit = plot.entries.iter().take_while(|entry| entry.index <= finding.index).find_map(
-            |entry| match &entry.event {
-                Event::End(end) if holds.contains(&end.hold) => end.by.hold.filter(|by| !holds.contains(by)),
-                _ => None,
-            },
-        );
-        holds.extend(culprit);
-        return holds;
+    match finding {
+        Some(finding) => grants_behind(plot, finding),
+        None => grants_around_turn(plot, &narrator.lines, count),
     }
-    let lines = &narrator.lines;
+}
+
+/// Returns the grants of a finding, and the first other grant under which a request ended one of them.
+fn grants_behind(plot: &Plot<'_>, finding: &Finding) -> Vec<Hold> {
+    let mut holds = Vec::from_iter(finding.older.into_iter().chain(finding.newer));
+    let mut until_finding = plot.entries.iter().take_while(|entry| entry.index <= finding.index);
+    let culprit = until_finding.find_map(|entry| match &entry.event {
+        Event::End(end) if holds.contains(&end.hold) => end.by.hold.filter(|by| !holds.contains(by)),
+        _ => None,
+    });
+    holds.extend(culprit);
+    holds
+}
+
+/// Returns the holder at the turning point of a run without a finding, and the next ones, up to two grants in all.
+///
+/// The turning point is a token that did not increase, if the scenario counts those. Otherwise it is the start of the
+/// outage, or else the first fault.
+fn grants_around_turn(plot: &Plot<'_>, lines: &[Line], count: Option<Count>) -> Vec<Hold> {
     let is_acquire = |line: &&Line| matches!(line.action, Some(Action::Acquired { .. }));
     let fault = lines.iter().position(|line| line.step.emphasis == Emphasis::Fault);
     // An outage that is over before the first fault is not what the scenario is about.
@@ -355,29 +381,31 @@ fn subjects(
         .stall
         .as_ref()
         .filter(|stall| fault.is_none_or(|fault| lines[fault].step.time_ns <= stall.outage.to_ns));
-    let bad_token = || {
-        let mut highest = None;
-        lines.iter().position(|line| match line.action {
-            Some(Action::Acquired { token: Some(token), .. }) => {
-                highest.replace(token).is_some_and(|earlier| token <= earlier)
-            }
-            _ => false,
-        })
+    let bad_token = if count == Some(Count::TokenFaults) { first_bad_token(lines) } else { None };
+    let (turn, blocker) = match (bad_token, stall) {
+        (Some(position), _) => (position.checked_sub(1), None),
+        (None, Some(stall)) => {
+            let start = lines.iter().rposition(|line| line.step.time_ns <= stall.outage.from_ns);
+            (start, stall.blocker.map(|blocker| blocker.hold))
+        }
+        (None, None) => (fault, None),
     };
-    let (turn, blocker) = match (count == Some(Count::TokenFaults)).then(bad_token).flatten() {
-        Some(position) => (position.checked_sub(1), None),
-        None => (
-            stall.map_or(fault, |stall| {
-                lines.iter().rposition(|line| line.step.time_ns <= stall.outage.from_ns)
-            }),
-            stall.and_then(|stall| Some(stall.blocker?.hold)),
-        ),
-    };
-    // The queue is longest for those in its middle.
+    // A scenario that counts attempts is shown at the middle of its run, where clients have queued the longest.
     let turn = turn.or((count == Some(Count::AcquireAttempts)).then_some(lines.len() / 2));
     let (before, after) = lines.split_at(turn.map_or(0, |turn| turn + 1));
     let holder = blocker.or_else(|| before.iter().rfind(is_acquire)?.hold);
     let successors =
         after.iter().filter(is_acquire).filter_map(|line| line.hold).filter(|hold| Some(*hold) != holder);
     holder.into_iter().chain(successors).take(2).collect()
+}
+
+/// Returns the position of the first acquire whose token does not exceed that of the previous one.
+fn first_bad_token(lines: &[Line]) -> Option<usize> {
+    let mut previous = None;
+    lines.iter().position(|line| match line.action {
+        Some(Action::Acquired { token: Some(token), .. }) => {
+            previous.replace(token).is_some_and(|previous| token <= previous)
+        }
+        _ => false,
+    })
 }

@@ -1,4 +1,8 @@
 //! An index of the whole run, for looking up the outcome of an operation, message or fault.
+//!
+//! A story is written in one pass, but a line often depends on what happens later: a request that is answered at
+//! once needs no line of its own, and a delayed message is described with its time of arrival. [`Plot`] answers
+//! such questions.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -17,7 +21,7 @@ use super::servers::{Design, Servers};
 use super::wording::debits;
 use crate::cluster::Cluster;
 
-/// A response within this time shares a line with its request.
+/// Events less than this far apart count as simultaneous. For example, such a response shares a line with its request.
 pub(super) const AT_ONCE_NS: u64 = 50_000_000;
 
 /// The facts about a run that are computed before narration starts.
@@ -68,6 +72,17 @@ impl Lifecycle<'_> {
         }
     }
 
+    /// Returns `true` if it succeeded, and its client knew so less than [`AT_ONCE_NS`] after `time_ns`.
+    pub(super) fn is_acknowledged_at(&self, time_ns: u64) -> bool {
+        self.outcome == Some(OpOutcome::Done)
+            && self.completed_ns.is_some_and(|completed_ns| completed_ns.saturating_sub(time_ns) < AT_ONCE_NS)
+    }
+
+    /// Returns the nanoseconds from its invocation to `now_ns`, or `None` if the history has no invocation.
+    pub(super) fn elapsed_ns(&self, now_ns: u64) -> Option<u64> {
+        self.invoked_ns.map(|invoked_ns| now_ns.saturating_sub(invoked_ns))
+    }
+
     /// Returns `true` if it completed within [`AT_ONCE_NS`] of being handled.
     pub(super) fn completed_promptly(&self) -> bool {
         match (self.handled_ns, self.completed_ns) {
@@ -81,44 +96,16 @@ impl<'a> Plot<'a> {
     /// Indexes a run. `stalled` is the same run, with the causes of its outage in place of those of its finding.
     pub(super) fn new(case: Case<'a>, stalled: &Case<'a>, cluster: Option<&'a Cluster>) -> Self {
         let Case { header, entries, workload, .. } = case;
-        let mut lifecycles: BTreeMap<OpId, Lifecycle<'a>> = BTreeMap::new();
-        for entry in entries {
-            let time_ns = entry.time_ns;
-            let mut complete = |op: &Op, outcome| {
-                let lifecycle = lifecycles.entry(op.op).or_default();
-                lifecycle.completed_ns.get_or_insert(time_ns);
-                lifecycle.outcome.get_or_insert(outcome);
-            };
-            match &entry.event {
-                Event::Ok(op) => complete(op, OpOutcome::Done),
-                Event::Fail(op) => complete(op, OpOutcome::Failed),
-                Event::Info(op) => complete(op, OpOutcome::Unknown),
-                Event::Invoke(op) => {
-                    let lifecycle = lifecycles.entry(op.op).or_default();
-                    lifecycle.op.get_or_insert(op);
-                    lifecycle.invoked_ns.get_or_insert(time_ns);
-                }
-                other => {
-                    if let Some(op) = handled_by(other) {
-                        let lifecycle = lifecycles.entry(op).or_default();
-                        lifecycle.handled_ns.get_or_insert(time_ns);
-                        lifecycle.is_from_snapshot |=
-                            matches!(&entry.event, Event::Apply(it) if it.snapshot_version().is_some());
-                        if let Event::Grant(tenure) = other {
-                            lifecycle.granted_by.get_or_insert(tenure.server);
-                        }
-                    }
-                }
-            }
-        }
+        let lifecycles = lifecycles(entries);
         let servers = cluster.and_then(Servers::of);
         let cast = Cast::new(header, entries, servers.is_some());
         let mut chronicle = Chronicle::of(header, entries);
         // A grant that no client learnt of belongs to the client whose request caused it.
         for grant in chronicle.grants.iter_mut().filter(|grant| grant.worker.is_none()) {
             let began = entries.get(entries.partition_point(|entry| entry.index < grant.began().index));
-            grant.worker =
-                began.and_then(|entry| Some(lifecycles.get(&handled_by(&entry.event)?)?.op?.worker));
+            let request = began.and_then(|entry| handled_by(&entry.event));
+            let invocation = request.and_then(|op| lifecycles.get(&op)?.op);
+            grant.worker = invocation.map(|op| op.worker);
         }
         let stall = Stall::of(stalled, &chronicle);
         Plot {
@@ -137,8 +124,8 @@ impl<'a> Plot<'a> {
 
     /// Returns `true` if a fault began or ended at the instant of an entry.
     pub(super) fn follows_fault(&self, entry: &Entry) -> bool {
-        let earlier = &self.entries[..self.entries.partition_point(|other| other.index < entry.index)];
-        let mut simultaneous = earlier.iter().rev().take_while(|other| other.time_ns == entry.time_ns);
+        let mut simultaneous =
+            self.entries_before(entry).iter().rev().take_while(|other| other.time_ns == entry.time_ns);
         simultaneous.any(|other| matches!(other.event, Event::Nemesis(_)))
     }
 
@@ -154,7 +141,7 @@ impl<'a> Plot<'a> {
 
     /// Returns how the servers share the lock, if there are several and they were observed.
     pub(super) fn design(&self) -> Option<Design> {
-        self.servers.as_ref().map(|it| it.design)
+        self.servers.as_ref().map(|servers| servers.design)
     }
 
     /// Returns `true` if `op` is an acquire.
@@ -162,20 +149,26 @@ impl<'a> Plot<'a> {
         op.and_then(|op| self.lifecycle(op).op).is_some_and(|op| op.f == F::Acquire)
     }
 
+    /// Returns the history up to, but without, `entry`.
+    pub(super) fn entries_before(&self, entry: &Entry) -> &'a [Entry] {
+        &self.entries[..self.entries.partition_point(|other| other.index < entry.index)]
+    }
+
     fn entries_after(&self, entry: &Entry) -> impl Iterator<Item = &Entry> {
-        self.entries[self.entries.partition_point(|it| it.index <= entry.index)..].iter()
+        self.entries[self.entries.partition_point(|other| other.index <= entry.index)..].iter()
     }
 
     /// Returns the time of the first successful acquire after `entry`.
     pub(super) fn next_acquire_ns(&self, entry: &Entry) -> Option<u64> {
         self.entries_after(entry)
-            .find(|it| matches!(&it.event, Event::Ok(op) if op.f == F::Acquire))
-            .map(|it| it.time_ns)
+            .find(|later| matches!(&later.event, Event::Ok(op) if op.f == F::Acquire))
+            .map(|later| later.time_ns)
     }
 
     /// Returns `true` if `worker` releases or abandons `lock` later in the same instant as `entry`.
     pub(super) fn stops_holding_at(&self, entry: &Entry, worker: WorkerId, lock: LockId) -> bool {
-        self.entries_after(entry).take_while(|it| it.time_ns == entry.time_ns).any(|it| match &it.event {
+        let mut simultaneous = self.entries_after(entry).take_while(|later| later.time_ns == entry.time_ns);
+        simultaneous.any(|later| match &later.event {
             Event::Invoke(op) => (op.f, op.worker, op.lock) == (F::Release, worker, Some(lock)),
             Event::Cease(cease) => (cease.worker, cease.lock) == (worker, lock),
             _ => false,
@@ -184,7 +177,9 @@ impl<'a> Plot<'a> {
 
     /// Returns the time at which the service finally ended a grant.
     pub(super) fn end_ns(&self, hold: Hold) -> Option<u64> {
-        Some(self.chronicle.grant(hold)?.owned.last()?.to?.0.time_ns)
+        let last_tenure = self.chronicle.grant(hold)?.owned.last()?;
+        let (end, _) = last_tenure.to?;
+        Some(end.time_ns)
     }
 
     /// Formats the debits of a record or write. A long list shows only its end.
@@ -200,11 +195,12 @@ impl<'a> Plot<'a> {
         &self.workload.words
     }
 
+    /// Returns the lifecycle of `op`, which is empty if the history does not mention it.
     pub(super) fn lifecycle(&self, op: OpId) -> Lifecycle<'a> {
         self.lifecycles.get(&op).copied().unwrap_or_default()
     }
 
-    /// Returns the delivery time of a held message, or `None` if it never arrives.
+    /// Returns the delivery time of the message that the entry at `position` holds back, or `None` if it never arrives.
     pub(super) fn arrival_ns(
         &self,
         position: usize,
@@ -214,69 +210,83 @@ impl<'a> Plot<'a> {
     ) -> Option<u64> {
         let arrives = Nemesis::DeliverMessage { from, to, op };
         let later = self.entries.get(position..).unwrap_or_default();
-        let arrival = later.iter().find(|entry| matches!(&entry.event, Event::Nemesis(it) if *it == arrives));
+        let arrival =
+            later.iter().find(|entry| matches!(&entry.event, Event::Nemesis(fault) if *fault == arrives));
         arrival.map(|entry| entry.time_ns)
     }
 
-    /// Returns the links of the consecutive, simultaneous faults that match, starting at `position`. Empty if
-    /// `position` is not the first of its group.
+    /// Returns the links of one partition, or of its healing, which the history records as one fault per link.
+    ///
+    /// These are the consecutive, simultaneous faults from `position` on for which `link_of` returns a link. The
+    /// result is empty if `position` is not the first of its group.
     pub(super) fn simultaneous_links(
         &self,
         position: usize,
-        predicate: fn(&Nemesis) -> Option<(NodeId, NodeId)>,
+        link_of: fn(&Nemesis) -> Option<(NodeId, NodeId)>,
     ) -> Vec<(NodeId, NodeId)> {
-        let one_at = |entry: &Entry, time_ns: u64| match &entry.event {
-            Event::Nemesis(fault) if entry.time_ns == time_ns => predicate(fault),
+        let link_at = |entry: &Entry, time_ns: u64| match &entry.event {
+            Event::Nemesis(fault) if entry.time_ns == time_ns => link_of(fault),
             _ => None,
         };
         let Some(first) = self.entries.get(position) else { return Vec::new() };
         // The service may become unavailable between two cuts of one partition.
-        let is_fault = |it: &&Entry| !matches!(it.event, Event::Block(_));
-        let before = self.entries[..position].iter().rfind(is_fault);
-        if before.is_some_and(|before| one_at(before, first.time_ns).is_some()) {
+        let is_not_block = |entry: &&Entry| !matches!(entry.event, Event::Block(_));
+        let before = self.entries[..position].iter().rfind(is_not_block);
+        if before.is_some_and(|before| link_at(before, first.time_ns).is_some()) {
             return Vec::new();
         }
         let later = self.entries.get(position..).unwrap_or_default();
-        later.iter().filter(is_fault).map_while(|entry| one_at(entry, first.time_ns)).collect()
+        later.iter().filter(is_not_block).map_while(|entry| link_at(entry, first.time_ns)).collect()
     }
 
     /// Finds the successor of `server`: the next other server to grant the lock, or else the last one that
     /// did.
-    pub(super) fn replaces(&self, server: NodeId, lock: LockId, entry: &Entry) -> Option<NodeId> {
-        let grants = |it: &Entry| match &it.event {
+    pub(super) fn replacement(&self, server: NodeId, lock: LockId, entry: &Entry) -> Option<NodeId> {
+        let other_granter = |other: &Entry| match &other.event {
             Event::Grant(tenure) if tenure.lock == lock && tenure.server != server => Some(tenure.server),
             _ => None,
         };
-        let (before, after) =
-            self.entries.split_at(self.entries.partition_point(|it| it.index < entry.index));
-        after.iter().find_map(grants).or_else(|| before.iter().rev().find_map(grants))
+        let (before, after) = self.entries.split_at(self.entries_before(entry).len());
+        after.iter().find_map(other_granter).or_else(|| before.iter().rev().find_map(other_granter))
     }
 
     fn entries_at(&self, time_ns: u64) -> impl Iterator<Item = &Entry> {
-        let first = self.entries.partition_point(|it| it.time_ns < time_ns);
-        self.entries[first..].iter().take_while(move |it| it.time_ns == time_ns)
+        let first = self.entries.partition_point(|entry| entry.time_ns < time_ns);
+        self.entries[first..].iter().take_while(move |entry| entry.time_ns == time_ns)
     }
 
     /// Returns `true` if a machine dies at this instant, or restarts and finds out what it has lost.
     pub(super) fn loses_memory_at(&self, machine: NodeId, time_ns: u64) -> bool {
         use Nemesis::{Kill, PowerOff, Restart};
-        self.entries_at(time_ns)
-            .any(|it| matches!(it.event, Event::Nemesis(Kill { node } | PowerOff { node } | Restart { node }) if node == machine))
+        self.entries_at(time_ns).any(|entry| match entry.event {
+            Event::Nemesis(Kill { node } | PowerOff { node } | Restart { node }) => node == machine,
+            _ => false,
+        })
     }
 
     /// Returns `true` if a write under `hold` and its release both take effect at `time_ns`, as in a commit.
     pub(super) fn commits_at(&self, hold: Option<Hold>, time_ns: u64) -> bool {
-        let writes = |it: &Entry| matches!(&it.event, Event::Apply(it) if it.f != F::Read && it.hold == hold);
-        let ends = |it: &Entry| matches!(&it.event, Event::End(it) if it.cause == EndCause::Released && Some(it.hold) == hold);
+        let writes = |entry: &Entry| match &entry.event {
+            Event::Apply(apply) => apply.f != F::Read && apply.hold == hold,
+            _ => false,
+        };
+        let ends = |entry: &Entry| match &entry.event {
+            Event::End(end) => end.cause == EndCause::Released && Some(end.hold) == hold,
+            _ => false,
+        };
         self.entries_at(time_ns).any(writes) && self.entries_at(time_ns).any(ends)
     }
 
     /// Returns `true` if a lock-delay starts at `time_ns` because a tenure ended without a release.
     pub(super) fn begins_delay_at(&self, lock: LockId, time_ns: u64) -> bool {
         let has_delay = self.cast.lock(Some(lock)).is_some_and(|lock| lock.lock_delay_ns > 0);
-        let first = self.entries.partition_point(|it| it.time_ns < time_ns.saturating_sub(AT_ONCE_NS));
-        let mut now = self.entries[first..].iter().take_while(|it| it.time_ns <= time_ns);
-        has_delay && now.any(|it| matches!(&it.event, Event::End(end) if end.lock == lock && end.cause != EndCause::Released))
+        let first = self.entries.partition_point(|entry| entry.time_ns < time_ns.saturating_sub(AT_ONCE_NS));
+        let mut recent = self.entries[first..].iter().take_while(|entry| entry.time_ns <= time_ns);
+        let ends_without_release = |entry: &Entry| match &entry.event {
+            Event::End(end) => end.lock == lock && end.cause != EndCause::Released,
+            _ => false,
+        };
+        has_delay && recent.any(ends_without_release)
     }
 
     /// Returns the debit that `op` writes or charges.
@@ -298,6 +308,40 @@ impl<'a> Plot<'a> {
     pub(super) fn worker_of(&self, hold: Hold) -> Option<WorkerId> {
         self.chronicle.grant(hold)?.worker
     }
+}
+
+/// Collects the lifecycle of each operation. If a stage is recorded several times, the first counts.
+fn lifecycles(entries: &[Entry]) -> BTreeMap<OpId, Lifecycle<'_>> {
+    let mut lifecycles: BTreeMap<OpId, Lifecycle<'_>> = BTreeMap::new();
+    for entry in entries {
+        let time_ns = entry.time_ns;
+        let mut complete = |op: &Op, outcome| {
+            let lifecycle = lifecycles.entry(op.op).or_default();
+            lifecycle.completed_ns.get_or_insert(time_ns);
+            lifecycle.outcome.get_or_insert(outcome);
+        };
+        match &entry.event {
+            Event::Ok(op) => complete(op, OpOutcome::Done),
+            Event::Fail(op) => complete(op, OpOutcome::Failed),
+            Event::Info(op) => complete(op, OpOutcome::Unknown),
+            Event::Invoke(op) => {
+                let lifecycle = lifecycles.entry(op.op).or_default();
+                lifecycle.op.get_or_insert(op);
+                lifecycle.invoked_ns.get_or_insert(time_ns);
+            }
+            event => {
+                let Some(op) = handled_by(event) else { continue };
+                let lifecycle = lifecycles.entry(op).or_default();
+                lifecycle.handled_ns.get_or_insert(time_ns);
+                lifecycle.is_from_snapshot |=
+                    matches!(event, Event::Apply(apply) if apply.snapshot_version().is_some());
+                if let Event::Grant(tenure) = event {
+                    lifecycle.granted_by.get_or_insert(tenure.server);
+                }
+            }
+        }
+    }
+    lifecycles
 }
 
 /// Returns the display name of an operation type.

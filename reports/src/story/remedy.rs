@@ -1,4 +1,8 @@
-//! Words the remedy that `verdict` selected.
+//! Explains in prose how to prevent a finding or shorten an outage.
+//!
+//! `fencepost_scenarios` diagnoses the cause and tests the changes, which results in a [`Remedy`]. If the cause is no
+//! more specific than the checker's blame, the advice comes from `holder` or `blamed`. The sibling module `advice`
+//! adds the flags and the results of the tests.
 
 mod blamed;
 mod holder;
@@ -26,7 +30,8 @@ pub(super) fn text(
     remedy: &Remedy,
     finding: Option<&Finding>,
 ) -> String {
-    let Some(finding) = finding else { return shorten(plot, remedy) };
+    let Some(finding) = finding else { return stall_advice(plot, remedy) };
+    // The arms that return are complete. The others may be followed by a deadline check and a fence.
     let text = match (remedy.cause, finding.blame) {
         // A real run does not show how the grant was lost.
         (_, Blame::Service(_)) if plot.cast.is_measured() => {
@@ -52,40 +57,62 @@ pub(super) fn text(
 }
 
 /// Addresses a stall. A setting is advised only if it was tested and helped.
-fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
-    let has = |name: &str| {
-        remedy
-            .fixes
-            .iter()
-            .flat_map(Change::parts)
-            .any(|it| matches!(it, Change::Set(set, _) if *set == name))
+fn stall_advice(plot: &Plot<'_>, remedy: &Remedy) -> String {
+    let lock = plot.case.run.map(|run| run.config.lock);
+    let timeouts = lock.and_then(|lock| {
+        let settings = changes::idle_timeouts(lock)?;
+        Some(format!("Set {settings} {}.", changes::timeout_scope(lock)))
+    });
+    let mut sentences = helpful_settings(plot, remedy, timeouts.as_deref());
+    let is_corrected = remedy.fixes.iter().any(|fix| matches!(fix, Change::Lock(_)));
+    if let Some(run) = plot.case.run.filter(|_| remedy.cause == Cause::Unavailable && is_corrected) {
+        sentences.insert(
+            0,
+            format!("Correct the client, which prolongs the outage: {}.", run.config.lock.summary),
+        );
+    }
+    match remedy.cause {
+        Cause::NotRenewed { .. } => return cure(plot, remedy.cause, "grant"),
+        Cause::OpenTransaction => {
+            sentences = [cure(plot, remedy.cause, "grant")].into_iter().chain(timeouts).collect();
+        }
+        // For these causes, the general cure is given only if no tested change helped.
+        Cause::AwaitedExpiry | Cause::Unavailable | Cause::SilentPeer | Cause::IdleSession
+            if !sentences.is_empty() => {}
+        cause => sentences.insert(0, cure(plot, cause, "grant")),
+    }
+    sentences.join(" ")
+}
+
+/// Returns the advice for each setting that a fix of a stall changes, with its cost.
+///
+/// `timeouts` is the sentence that names the server's idle timeouts, if it has any.
+fn helpful_settings(plot: &Plot<'_>, remedy: &Remedy, timeouts: Option<&str>) -> Vec<String> {
+    let is_in_fix = |setting: &str| {
+        let mut parts = remedy.fixes.iter().flat_map(Change::parts);
+        parts.any(|part| matches!(part, Change::Set(name, _) if *name == setting))
     };
-    let keepalive = plot.case.run.and_then(|run| run.config.lock.profile().keepalive_setting);
-    let is_undone =
-        remedy.stall.as_ref().and_then(|it| it.blocker).is_some_and(|it| it.lapse == Lapse::ReleaseUndone);
-    let is_durable =
-        |it: &Change| changes::prevents(it, Hazard::Crash) || changes::prevents(it, Hazard::AsyncReplication);
-    let lease = match has("renew") {
+    let mut sentences = Vec::new();
+    if is_in_fix("give_up_after") {
+        sentences.push("A client then also abandons a job after that long without a response.".to_owned());
+    }
+    let blocker = remedy.stall.as_ref().and_then(|stall| stall.blocker);
+    let is_release_undone = blocker.is_some_and(|blocker| blocker.lapse == Lapse::ReleaseUndone);
+    let makes_durable = |fix: &Change| {
+        changes::prevents(fix, Hazard::Crash) || changes::prevents(fix, Hazard::AsyncReplication)
+    };
+    if is_release_undone && remedy.fixes.iter().any(makes_durable) {
+        sentences.push("Make each commit durable, so that no release is lost.".to_owned());
+    }
+
+    let lock = plot.case.run.map(|run| run.config.lock);
+    let keepalive = lock.and_then(|lock| lock.profile().keepalive_setting);
+    let failover = lock.and_then(|lock| lock.profile().failover_setting).map(|(name, _)| name);
+    let lease = match is_in_fix("renew") {
         true => "Use a shorter lease, and renew it while the job runs, so that it need not outlast the work.",
         false => "Use a shorter lease, so that an unused grant expires sooner.",
     };
-    let lock = plot.case.run.map(|run| run.config.lock);
-    let failover = lock.and_then(|it| it.profile().failover_setting).map(|it| it.0);
-    let mut sentences = Vec::from_iter(
-        [
-            (has("give_up_after"), "A client then also abandons a job after that long without a response."),
-            (
-                is_undone && remedy.fixes.iter().any(is_durable),
-                "Make each commit durable, so that no release is lost.",
-            ),
-        ]
-        .into_iter()
-        .filter(|(is_fix, _)| *is_fix)
-        .map(|(_, it)| it.to_owned()),
-    );
-    let timeouts = lock.and_then(|lock| {
-        Some(format!("Set {} {}.", changes::idle_timeouts(lock)?, changes::timeout_scope(lock)))
-    });
+    // Each setting's name, or `None` if the lock lacks it, and its advice.
     for (name, advice) in [
         (Some("on_sigterm"), "On SIGTERM, stop the job, and then release the lock before the process exits."),
         (Some("lease"), lease),
@@ -99,34 +126,19 @@ fn shorten(plot: &Plot<'_>, remedy: &Remedy) -> String {
         ),
         (failover, "Detect a failed primary sooner."),
     ] {
-        let Some(name) = name.filter(|it| has(it)) else { continue };
+        let Some(name) = name.filter(|name| is_in_fix(name)) else { continue };
         sentences.push(advice.to_owned());
-        sentences.extend(timeouts.clone().filter(|_| plot.case.idle_setting() == Some(name)));
-        sentences.extend(lock.and_then(|it| changes::cost(it, name)).map(str::to_owned));
-    }
-    let remedies = lock.map_or(&[][..], |it| it.profile().failover_remedies);
-    for &(name, value) in
-        remedies.iter().filter(|(name, _)| remedy.cause != Cause::MissingReplica && has(name))
-    {
-        sentences.push(format!("{}.", capitalised(&changes::setting(lock, name, value))));
-    }
-    let is_corrected = remedy.fixes.iter().any(|it| matches!(it, Change::Lock(_)));
-    if let Some(run) = plot.case.run.filter(|_| remedy.cause == Cause::Unavailable && is_corrected) {
-        sentences.insert(
-            0,
-            format!("Correct the client, which prolongs the outage: {}.", run.config.lock.summary),
-        );
-    }
-    match remedy.cause {
-        Cause::NotRenewed { .. } => return cure(plot, remedy.cause, "grant"),
-        Cause::OpenTransaction => {
-            sentences = [cure(plot, remedy.cause, "grant")].into_iter().chain(timeouts).collect();
+        if plot.case.idle_setting() == Some(name) {
+            sentences.extend(timeouts.map(str::to_owned));
         }
-        Cause::AwaitedExpiry | Cause::Unavailable | Cause::SilentPeer | Cause::IdleSession
-            if !sentences.is_empty() => {}
-        cause => sentences.insert(0, cure(plot, cause, "grant")),
+        sentences.extend(lock.and_then(|lock| changes::cost(lock, name)).map(str::to_owned));
     }
-    sentences.join(" ")
+    for &(name, value) in lock.map_or(&[][..], |lock| lock.profile().failover_remedies) {
+        if remedy.cause != Cause::MissingReplica && is_in_fix(name) {
+            sentences.push(format!("{}.", capitalised(&changes::setting(lock, name, value))));
+        }
+    }
+    sentences
 }
 
 /// Addresses a cause. `item` names the state that a server lost, if it lost any.
@@ -149,6 +161,7 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
     }
 }
 
+/// Addresses a scheduled task that ran twice for one tick, because clients requested the lock `spread_ns` apart.
 fn run_once(plot: &Plot<'_>, finding: &Finding, spread_ns: u64) -> String {
     let Words { job, act, .. } = plot.words();
     format!(
@@ -164,8 +177,9 @@ fn run_once(plot: &Plot<'_>, finding: &Finding, spread_ns: u64) -> String {
 /// Introduces the deadline check, if that is a candidate for a client that has none.
 fn first_check(plot: &Plot<'_>, remedy: &Remedy, finding: &Finding) -> Option<String> {
     let Blame::ClientBug { of, .. } = finding.blame else { return None };
-    let is_unchecked = plot.cast.policy(of).is_none_or(|it| it.check == CheckDepth::None);
-    let is_proposed = remedy.candidates.iter().any(|it| matches!(it, Change::Set("deadline_check", _)));
+    let is_unchecked = plot.cast.policy(of).is_none_or(|worker| worker.check == CheckDepth::None);
+    let is_proposed =
+        remedy.candidates.iter().any(|change| matches!(change, Change::Set("deadline_check", _)));
     let term = plot.cast.term(finding.lock);
     (is_unchecked && is_proposed)
         .then(|| format!("Check the {term} immediately before each write, and stop if it has ended."))
@@ -176,7 +190,7 @@ fn backstop(plot: &Plot<'_>, remedy: &Remedy, finding: &Finding) -> Option<Strin
     let (ledger, act) = (plot.cast.resource(finding.resource), plot.words().act);
     let has_cas = remedy.candidates.contains(&Change::Fence(FenceMode::Cas));
     let example = if has_cas { ", such as a check of the record's version" } else { "" };
-    Some(match remedy.candidates.iter().find(|it| matches!(it, Change::Fence(_)))? {
+    Some(match remedy.candidates.iter().find(|change| matches!(change, Change::Fence(_)))? {
         Change::Fence(FenceMode::Idempotency) => {
             format!("With any lock, an idempotency key lets the {ledger} reject a second {act}.")
         }

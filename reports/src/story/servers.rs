@@ -1,4 +1,7 @@
-//! Elections, promotions and majorities, which only the servers' own reports show.
+//! Adds elections, promotions and majorities to the story of a lock service with several servers.
+//!
+//! A history records none of these. They come from the *reports* (samples) that each server makes of its own state
+//! when a run is observed. A *takeover* is the report in which a follower or replica has become the leader or primary.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,8 +17,11 @@ use crate::cluster::Cluster;
 /// The way in which several servers share a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Design {
+    /// The servers elect a leader with Raft.
     Consensus,
+    /// A primary grants the lock, and replicates its data.
     Replicated,
+    /// No server leads, and a client needs a majority of them, as in Redlock.
     Independent,
     /// Every server is a primary.
     Unshared,
@@ -43,7 +49,7 @@ impl<'a> Servers<'a> {
         };
         // The servers whose last known role is not to lead. A primary that merely restarts is not among them.
         let (mut following, mut has_led) = (BTreeSet::new(), false);
-        for sample in cluster.samples.iter().filter(|it| cluster.is_server(it.node.0)) {
+        for sample in cluster.samples.iter().filter(|sample| cluster.is_server(sample.node.0)) {
             let state = &sample.state;
             if state.leads {
                 servers.design = if state.raft.is_some() { Design::Consensus } else { Design::Replicated };
@@ -62,12 +68,11 @@ impl<'a> Servers<'a> {
             }
             servers.reports.entry(NodeId(sample.node.0)).or_default().push(sample);
         }
-        if servers.design == Design::Replicated
-            && servers
-                .reports
-                .values()
-                .all(|it| it.iter().find(|it| it.state.role.is_some()).is_some_and(|it| it.state.leads))
-        {
+        let begins_as_primary = |reports: &Vec<&Sample>| {
+            let first_with_role = reports.iter().find(|report| report.state.role.is_some());
+            first_with_role.is_some_and(|report| report.state.leads)
+        };
+        if servers.design == Design::Replicated && servers.reports.values().all(begins_as_primary) {
             servers.design = Design::Unshared;
         }
         (servers.reports.len() > 1).then_some(servers)
@@ -94,9 +99,8 @@ impl<'a> Servers<'a> {
     /// Returns the servers whose state at `time_ns` satisfies `test`.
     fn matching(&self, time_ns: u64, test: impl Fn(&ServerState) -> bool) -> Vec<NodeId> {
         let passes = |reports: &[&Sample]| {
-            reports[..reports.partition_point(|it| it.time_ns <= time_ns)]
-                .last()
-                .is_some_and(|it| test(&it.state))
+            let so_far = &reports[..reports.partition_point(|report| report.time_ns <= time_ns)];
+            so_far.last().is_some_and(|latest| test(&latest.state))
         };
         self.reports.iter().filter(|(_, reports)| passes(reports)).map(|(&server, _)| server).collect()
     }
@@ -114,29 +118,32 @@ impl<'a> Servers<'a> {
             let servers = self.matching(time_ns, |state| state.owner == Some(hold));
             return Some(format!("a majority has its key: {}", self.majority(&servers, cast)?));
         }
-        // A log that has this entry has all earlier ones, and so the grant.
+        // Take the last committed entry of the server that first reported the grant. A Raft log that has this entry
+        // has all earlier ones, and so the grant.
         let first = self.granted.get(&hold)?;
         let last = first.state.raft.as_ref()?.log.iter().rfind(|entry| entry.is_committed)?;
         let servers = self.matching(first.time_ns, |state| {
             let mut log = state.raft.iter().flat_map(|raft| &raft.log);
-            log.any(|it| it.is_durable && (it.index, it.term) == (last.index, last.term))
+            log.any(|entry| entry.is_durable && (entry.index, entry.term) == (last.index, last.term))
         });
         Some(format!("a majority synced the grant first: {}", self.majority(&servers, cast)?))
     }
 
     /// Returns the servers that had voted for the leader in `elected`.
     fn voters(&self, elected: &Sample, term: u64) -> Vec<NodeId> {
-        let is_vote = |it: &&Sample| {
-            let vote = it.state.raft.as_ref().map(|raft| (raft.term, raft.voted_for));
-            it.time_ns <= elected.time_ns && vote == Some((term, Some(elected.node)))
+        let is_vote = |report: &&Sample| {
+            let vote = report.state.raft.as_ref().map(|raft| (raft.term, raft.voted_for));
+            report.time_ns <= elected.time_ns && vote == Some((term, Some(elected.node)))
         };
         self.reports.iter().filter(|(_, reports)| reports.iter().any(is_vote)).map(|(&id, _)| id).collect()
     }
 
     /// Returns `true` if a server that has taken over by `time_ns` lacks `hold`.
     pub(super) fn has_lost(&self, hold: Hold, time_ns: u64) -> bool {
-        let period = self.granted.get(&hold).map_or(0, |it| it.time_ns)..=time_ns;
-        self.takeovers.iter().any(|it| period.contains(&it.time_ns) && !self.honours(it, hold))
+        let period = self.granted.get(&hold).map_or(0, |first| first.time_ns)..=time_ns;
+        self.takeovers
+            .iter()
+            .any(|takeover| period.contains(&takeover.time_ns) && !self.honours(takeover, hold))
     }
 
     /// Returns `true` if the servers elect a leader, and have none at `time_ns`.
@@ -147,9 +154,10 @@ impl<'a> Servers<'a> {
     /// Returns `true` if a new leader or primary honours `hold`. A leader may have yet to apply it from its log.
     fn honours(&self, takeover: &Sample, hold: Hold) -> bool {
         let reports = &self.reports[&NodeId(takeover.node.0)];
-        let later = &reports[reports.partition_point(|it| it.time_ns < takeover.time_ns)..];
-        let mut reign = later.iter().skip_while(|it| !it.state.leads).take_while(|it| it.state.leads);
-        reign.any(|it| it.state.owner == Some(hold))
+        let later = &reports[reports.partition_point(|report| report.time_ns < takeover.time_ns)..];
+        let mut while_leading =
+            later.iter().skip_while(|report| !report.state.leads).take_while(|report| report.state.leads);
+        while_leading.any(|report| report.state.owner == Some(hold))
     }
 }
 
@@ -179,9 +187,10 @@ impl Narrator<'_> {
 
     /// Adds the majority to each line in which a client acquires the lock.
     pub(super) fn name_majorities(&mut self, servers: &Servers<'_>) {
-        for line in self.lines.iter_mut().filter(|it| matches!(it.action, Some(Action::Acquired { .. }))) {
-            if let Some(note) =
-                line.hold.and_then(|it| servers.support(it, line.step.time_ns, &self.plot.cast))
+        for line in &mut self.lines {
+            if let Some(Action::Acquired { .. }) = line.action
+                && let Some(hold) = line.hold
+                && let Some(note) = servers.support(hold, line.step.time_ns, &self.plot.cast)
             {
                 line.note(Emphasis::Plain, note);
             }

@@ -1,4 +1,5 @@
-//! The opening section, which introduces the clients, the lock and the fence.
+//! Writes a story's opening `Setup` section. It introduces the clients, the lock and the fence, and mentions the
+//! faults that are missing from the steps because they had no effect or never fired.
 
 use std::collections::BTreeSet;
 
@@ -33,13 +34,13 @@ pub(super) fn section(plot: &Plot<'_>) -> Section {
     Section { title: "Setup".to_owned(), paragraphs }
 }
 
-/// Explains why a fault is missing from the steps. A partition is not: it cuts links to idle nodes among others.
+/// Names the nodes whose faults are missing from the steps, because they take no part in the run.
+///
+/// Partitions do not count: one cuts the links to idle nodes among others, and is still shown.
 fn idle_target(plot: &Plot<'_>) -> Option<String> {
-    let faults = plot
-        .case
-        .faults_until(u64::MAX)
-        .filter(|it| !matches!(it, Nemesis::Cut { .. } | Nemesis::Heal { .. }));
-    let idle = Vec::from_iter(faults.filter_map(|it| Some((it, plot.case.idle_target(it)?))));
+    let is_link = |fault: &Nemesis| matches!(fault, Nemesis::Cut { .. } | Nemesis::Heal { .. });
+    let faults = plot.case.faults_until(u64::MAX).filter(|fault| !is_link(fault));
+    let idle = Vec::from_iter(faults.filter_map(|fault| Some((fault, plot.case.idle_target(fault)?))));
     let nodes = BTreeSet::from_iter(idle.iter().map(|(_, node)| *node));
     let names = Vec::from_iter(nodes.into_iter().map(|node| format!("`{}`", plot.cast.machine(node))));
     let is_of_clock =
@@ -55,7 +56,8 @@ fn idle_target(plot: &Plot<'_>) -> Option<String> {
 /// Names the faults of the schedule that never fired, so that a clean run is not taken for a test of them.
 fn unfired(plot: &Plot<'_>) -> Option<String> {
     let run = plot.case.run?;
-    let unfired = Vec::from_iter(run.config.faults.iter().zip(&run.result.struck).filter(|it| !it.1));
+    let faults = run.config.faults.iter().zip(&run.result.struck);
+    let unfired = Vec::from_iter(faults.filter(|&(_, &has_fired)| !has_fired));
     let text = match unfired[..] {
         [] => return None,
         [(fault, _)] => format!("One fault never fired in this run: the {}.", in_full(fault)),
@@ -181,9 +183,10 @@ fn policy(plot: &Plot<'_>, header: &Header) -> String {
             format!("checks the lease against its own clock before it {act}s")
         }
     };
-    let and =
+    // "But" marks a client that does only one of the two.
+    let conjunction =
         if worker.renew_every_ns.is_some() == (worker.check != CheckDepth::None) { "and" } else { "but" };
-    format!("A client {renewal}, {and} {check}.")
+    format!("A client {renewal}, {conjunction} {check}.")
 }
 
 /// Describes the resource's fence.

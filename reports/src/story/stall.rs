@@ -1,4 +1,8 @@
 //! Explains an outage: what held the lock, why it was not released, and what ended the wait.
+//!
+//! The analysis is a [`Stall`], which this module only words. Its *blocker* is the grant that held the lock while no
+//! running client used it. The blocker's *lapse* is the reason why its client did not release it, and its *keeper* is
+//! what kept it in force. A *disruption* is a fault of a server or of the network.
 
 use fencepost_checker::history::{CeaseReason, EndCause, Nemesis};
 use fencepost_models::catalogue::behaviour::Mistake;
@@ -12,6 +16,9 @@ use super::wording::{instant, span};
 use crate::numbers::long_time;
 use crate::review::exact;
 
+/// Waits of at least this many nanoseconds are given in minutes or larger units.
+const LONG_WAIT_NS: u64 = 120_000_000_000;
+
 /// States a cause that no grant in the history shows. Any one wait for the lock is only its consequence.
 pub(crate) fn root_cause(cause: Cause) -> Option<&'static str> {
     Failure::of(cause).filter(|failure| failure.needs_no_grant).map(|failure| failure.description)
@@ -19,7 +26,7 @@ pub(crate) fn root_cause(cause: Cause) -> Option<&'static str> {
 
 /// Formats a wait: `35.009 s`, `11.9 min`.
 pub(crate) fn wait(ns: u64) -> String {
-    if ns < 120_000_000_000 { span(ns) } else { long_time(ns).replace(' ', "\u{a0}") }
+    if ns < LONG_WAIT_NS { span(ns) } else { long_time(ns).replace(' ', "\u{a0}") }
 }
 
 /// Returns a paragraph on the cause of an outage, and one on its end.
@@ -33,10 +40,10 @@ pub(super) fn paragraphs(plot: &Plot<'_>, stall: &Stall) -> Vec<String> {
         (Some(blocker), disruption) => {
             let held = format!("{} {}", lapse(plot, blocker), keeper(plot, blocker));
             match disruption {
-                Some(it) if blocker.since_ns > stall.outage.from_ns => {
-                    format!("The outage began when {it}. {held}")
+                Some(disruption) if blocker.since_ns > stall.outage.from_ns => {
+                    format!("The outage began when {disruption}. {held}")
                 }
-                Some(it) => format!("{held} In addition, {it}."),
+                Some(disruption) => format!("{held} In addition, {disruption}."),
                 None => held,
             }
         }
@@ -45,7 +52,7 @@ pub(super) fn paragraphs(plot: &Plot<'_>, stall: &Stall) -> Vec<String> {
              request for it succeeded."
         ),
         (None, Some(disruption)) => format!("Clients could not obtain the lock because {disruption}."),
-        (None, None) if plot.chronicle.grants.iter().all(|it| it.owned.is_empty()) => {
+        (None, None) if plot.chronicle.grants.iter().all(|grant| grant.owned.is_empty()) => {
             "The history records no grant of the service, so it does not show what held the lock.".to_owned()
         }
         (None, None) => {
@@ -55,8 +62,10 @@ pub(super) fn paragraphs(plot: &Plot<'_>, stall: &Stall) -> Vec<String> {
     vec![cause, ending(plot, stall)]
 }
 
+/// Reports an outage in which no majority of the servers could be reached.
 fn lost_quorum(plot: &Plot<'_>, stall: &Stall) -> Option<String> {
     let servers = plot.servers.as_ref()?.nodes();
+    // With consensus, a server has to reach the majority. With independent servers, a client has to.
     let callers = match plot.design()? {
         Design::Consensus => servers.clone(),
         Design::Independent => plot.cast.header().workers.iter().map(|worker| worker.node).collect(),
@@ -88,6 +97,7 @@ fn client(plot: &Plot<'_>, blocker: Blocker) -> String {
     blocker.worker.map_or_else(|| "a client".to_owned(), |worker| plot.cast.worker(worker))
 }
 
+/// Explains why the blocker's client did not release the lock.
 fn lapse(plot: &Plot<'_>, blocker: Blocker) -> String {
     let (who, service) = (client(plot, blocker), plot.cast.service(Some(blocker.lock)));
     let (at, lock) = (instant(blocker.since_ns), plot.cast.lock_name(Some(blocker.lock)));
@@ -132,14 +142,16 @@ fn lapse(plot: &Plot<'_>, blocker: Blocker) -> String {
     }
 }
 
+/// Explains what kept the blocker in force.
 fn keeper(plot: &Plot<'_>, blocker: Blocker) -> String {
     let (who, service) = (client(plot, blocker), plot.cast.service(Some(blocker.lock)));
+    // Whether the outage ended before the lease did: by a release, or with a client that was only held up.
+    let is_within_lease = match blocker.end {
+        Some((_, cause)) => cause == EndCause::Released,
+        None => matches!(blocker.lapse, Lapse::Paused | Lapse::LateResponse),
+    };
     match (blocker.keeper, blocker.lapse) {
-        (Keeper::Lease(ns), lapse)
-            if blocker.end.map_or(matches!(lapse, Lapse::Paused | Lapse::LateResponse), |(_, cause)| {
-                cause == EndCause::Released
-            }) =>
-        {
+        (Keeper::Lease(ns), _) if is_within_lease => {
             format!("Its lease of {} had not expired yet.", exact(ns as i64))
         }
         (Keeper::Lease(_), _)
@@ -171,30 +183,38 @@ fn keeper(plot: &Plot<'_>, blocker: Blocker) -> String {
     }
 }
 
+/// States when and how the blocker ended, with a trailing space. Returns `None` if it outlasted the wait.
+fn blocker_end(plot: &Plot<'_>, stall: &Stall) -> Option<String> {
+    let blocker = stall.blocker?;
+    let (end_ns, cause) = blocker.end?;
+    if stall.successor.is_some_and(|(acquired_ns, ..)| acquired_ns < end_ns) {
+        return None;
+    }
+    let (who, service) = (client(plot, blocker), plot.cast.service(Some(blocker.lock)));
+    let what = match cause {
+        EndCause::Expired | EndCause::Evicted if blocker.keeper == Keeper::Session => {
+            format!("{service} ended the session")
+        }
+        EndCause::Expired | EndCause::Clock => "the lease expired".to_owned(),
+        EndCause::Released if blocker.lapse == Lapse::Paused => format!("{who} released the lock"),
+        EndCause::Released => "a release took effect".to_owned(),
+        EndCause::Deleted => "a client deleted the grant".to_owned(),
+        EndCause::Extended => "a client took the lock over".to_owned(),
+        EndCause::Evicted | EndCause::Forgotten => format!("{service} dropped the grant"),
+    };
+    let delay_ns = plot.cast.lock(Some(blocker.lock))?.lock_delay_ns;
+    let delay = match plot.begins_delay_at(blocker.lock, end_ns) {
+        true => format!(" A lock-delay of {} followed.", wait(delay_ns)),
+        false => String::new(),
+    };
+    Some(format!("At {}, {what}.{delay} ", instant(end_ns)))
+}
+
+/// Returns the paragraph on the end of an outage.
 fn ending(plot: &Plot<'_>, stall: &Stall) -> String {
-    let end = stall.blocker.and_then(|blocker| {
-        // A later end has no bearing on the wait.
-        let (ns, cause) = blocker.end.filter(|end| stall.successor.is_none_or(|next| end.0 <= next.0))?;
-        let (who, service) = (client(plot, blocker), plot.cast.service(Some(blocker.lock)));
-        let what = match cause {
-            EndCause::Expired | EndCause::Evicted if blocker.keeper == Keeper::Session => {
-                format!("{service} ended the session")
-            }
-            EndCause::Expired | EndCause::Clock => "the lease expired".to_owned(),
-            EndCause::Released if blocker.lapse == Lapse::Paused => format!("{who} released the lock"),
-            EndCause::Released => "a release took effect".to_owned(),
-            EndCause::Deleted => "a client deleted the grant".to_owned(),
-            EndCause::Extended => "a client took the lock over".to_owned(),
-            EndCause::Evicted | EndCause::Forgotten => format!("{service} dropped the grant"),
-        };
-        let delay_ns = plot.cast.lock(Some(blocker.lock))?.lock_delay_ns;
-        let delay = match plot.begins_delay_at(blocker.lock, ns) {
-            true => format!(" A lock-delay of {} followed.", wait(delay_ns)),
-            false => String::new(),
-        };
-        Some(format!("At {}, {what}.{delay} ", instant(ns)))
-    });
-    let is_resumed = stall.blocker.is_some_and(|it| it.lapse == Lapse::Paused && it.end.is_none());
+    let end = blocker_end(plot, stall);
+    let is_resumed =
+        stall.blocker.is_some_and(|blocker| blocker.lapse == Lapse::Paused && blocker.end.is_none());
     let last = match stall.successor {
         _ if stall.is_open && end.is_none() => "Nothing ended the wait before the run did.".to_owned(),
         _ if is_resumed => {

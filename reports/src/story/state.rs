@@ -2,6 +2,10 @@
 //!
 //! Ownership and belief come from the checker's chronicle. This module tracks only what the narrative adds,
 //! such as each holder's progress, waiting clients and paused nodes.
+//!
+//! The chronicle covers the whole run, so each query cuts it off at the entry that [`RunState::advance`] has reached.
+//! A grant is *reissued* if the service makes it again after its tenure ended, as when a server reverts to an old
+//! state. *Grant order* is the order in which grants were last issued.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,6 +41,7 @@ pub(super) struct Work {
     pub(super) expires_ns: Option<u64>,
     /// Whether the service granted it without a TTL.
     pub(super) is_endless: bool,
+    /// The time of the last successful read.
     pub(super) read_ns: Option<u64>,
     /// The time of the last lease check, and whether it passed.
     pub(super) checked: Option<(u64, bool)>,
@@ -86,6 +91,7 @@ pub(super) struct HighestToken {
     pub(super) token: u64,
     pub(super) op: OpId,
     pub(super) worker: WorkerId,
+    /// The kind of that request.
     pub(super) f: F,
     pub(super) time_ns: u64,
 }
@@ -110,6 +116,7 @@ pub(super) struct RunState<'a> {
     begun: usize,
     /// The places in the chronicle of the grants that may still have a believer, or a token in flight.
     open: BTreeSet<usize>,
+    /// The progress under each grant.
     works: BTreeMap<Hold, Work>,
     /// The entry index at which each reissued grant was last issued.
     reissued: BTreeMap<Hold, u64>,
@@ -196,6 +203,7 @@ impl<'a> RunState<'a> {
         is_one_of_several
     }
 
+    /// Returns the current state of a grant. It is empty for `None`, and has only its `work` before the grant begins.
     pub(super) fn of(&self, hold: Option<Hold>) -> GrantState {
         let Some(hold) = hold else { return GrantState::default() };
         let begun = self.chronicle.grant(hold).filter(|grant| grant.began().index < self.now);
@@ -249,20 +257,25 @@ impl<'a> RunState<'a> {
         let last = self.grants_of(grant.lock, self.rank(grant)).len().checked_sub(1)?;
         let LockGrants { all, highest } = &self.by_lock[&grant.lock];
         let (token, position) = highest[last];
-        // The index is of the whole run. It is wrong if that token is yet to come, or its grant has been reissued since.
+        // `highest` saves a scan of all grants, but is built from the whole run. It is wrong if that token is yet to
+        // come, or its grant has been reissued since.
         let is_current =
             all[position].token_before(self.now) == token && self.rank(all[position]) < self.rank(grant);
         if is_current {
             return token;
         }
-        self.others(hold, false).filter_map(|other| other.token).max()
+        self.others(hold, Ordering::Less).filter_map(|other| other.token).max()
     }
 
-    /// Returns the grants of the same lock after `hold` if `are_later`, otherwise those before it.
-    pub(super) fn others(&self, hold: Option<Hold>, are_later: bool) -> impl Iterator<Item = GrantState> {
+    /// Returns the grants of the same lock that come after `hold` in grant order.
+    pub(super) fn later_grants(&self, hold: Option<Hold>) -> impl Iterator<Item = GrantState> {
+        self.others(hold, Ordering::Greater)
+    }
+
+    /// Returns the grants of the same lock that come before `hold` (`Less`) or after it (`Greater`) in grant order.
+    fn others(&self, hold: Option<Hold>, side: Ordering) -> impl Iterator<Item = GrantState> {
         let subject =
             hold.and_then(|hold| self.chronicle.grant(hold)).map(|grant| (grant.lock, self.rank(grant)));
-        let side = if are_later { Ordering::Greater } else { Ordering::Less };
         let is_on_that_side = move |other: &&GrantFate| {
             subject.is_some_and(|(lock, rank)| other.lock == lock && self.rank(other).cmp(&rank) == side)
         };
@@ -272,8 +285,9 @@ impl<'a> RunState<'a> {
     /// Records a grant. Returns `true` if it reissues an earlier `hold`, which moves it to the end of the
     /// grant order. The same grant from an additional server keeps its position.
     pub(super) fn record_grant(&mut self, hold: Hold, entry: &Entry) -> bool {
-        let mut owned = self.chronicle.grant(hold).into_iter().flat_map(|grant| grant.owned.iter().skip(1));
-        let is_reissued = owned.any(|owned| owned.from.index == entry.index);
+        let mut later_tenures =
+            self.chronicle.grant(hold).into_iter().flat_map(|grant| grant.owned.iter().skip(1));
+        let is_reissued = later_tenures.any(|tenure| tenure.from.index == entry.index);
         if is_reissued {
             self.reissued.insert(hold, entry.index);
         }
@@ -299,8 +313,8 @@ impl<'a> RunState<'a> {
 
     /// Returns the grant that `worker` owns but for which it has not yet received a response.
     pub(super) fn unacknowledged(&self, worker: WorkerId) -> Option<Hold> {
-        let mut its_own = self.grants().iter().rev().filter(|grant| grant.worker == Some(worker));
-        let latest = its_own.next().filter(|grant| grant.owned_before(self.now).is_some())?;
+        let latest = self.grants().iter().rfind(|grant| grant.worker == Some(worker));
+        let latest = latest.filter(|grant| grant.owned_before(self.now).is_some())?;
         let status = self.grant_state(latest);
         let is_unacknowledged =
             status.ended.is_none() && !status.is_known && self.waiting.contains_key(&worker);

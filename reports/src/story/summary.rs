@@ -1,4 +1,8 @@
-//! Condenses a gap of omitted lines into one line.
+//! Condenses the lines that a story omits between two shown ones (a *gap*) into one line, which counts their actions:
+//!
+//! ```text
+//! … meanwhile, client-1 writes debit 3 (token 2); 1 request rejected
+//! ```
 
 use fencepost_checker::history::{DebitId, WorkerId};
 use fencepost_models::workload::Words;
@@ -27,6 +31,7 @@ struct Tally {
     /// The clients that wrote a debit, in order of appearance.
     workers: Vec<WorkerId>,
     booked: Vec<DebitId>,
+    /// The tokens under which those debits were written, as far as the gap shows them.
     tokens: Vec<u64>,
     found_charged: usize,
     gave_up: usize,
@@ -40,16 +45,16 @@ struct Tally {
 
 /// Summarises `left_out`, or returns `None` if it contains nothing to report.
 pub(super) fn of(plot: &Plot<'_>, left_out: &[&Line], gap: Gap) -> Option<Step> {
-    let all = Tally::of(left_out);
+    let tally = Tally::of(left_out);
     let first = left_out.iter().find(|line| line.action.is_some() || line.is_overlap)?;
     let last = left_out.last()?;
-    let parts = parts(plot, &all);
+    let parts = parts(plot, &tally);
     if parts.is_empty() {
         return None;
     }
-    let is_calm = all.gave_up + all.refused == 0
+    let is_calm = tally.gave_up + tally.refused == 0
         && left_out.iter().all(|line| line.step.emphasis == Emphasis::Plain)
-        && all.still_busy.is_empty();
+        && tally.still_busy.is_empty();
     let (from_ns, to_ns) = (first.step.time_ns, last.step.time_ns);
     let until = if to_ns.saturating_sub(from_ns) > LONG_GAP_NS {
         format!("until {}: ", instant(to_ns))
@@ -73,75 +78,75 @@ pub(super) fn of(plot: &Plot<'_>, left_out: &[&Line], gap: Gap) -> Option<Step> 
 
 /// Summarises only who else held the lock in `left_out`, and what they wrote.
 pub(super) fn holders(plot: &Plot<'_>, left_out: &[&Line]) -> Option<Step> {
-    let all = Tally::of(left_out);
+    let tally = Tally::of(left_out);
     let is_holder =
         |line: &&&Line| matches!(line.action, Some(Action::Acquired { .. } | Action::Booked { .. }));
     let Step { time_ns, index, .. } = left_out.iter().find(is_holder)?.step;
-    let told = if all.booked.is_empty() { new_holders(plot, &all)? } else { bookings(plot, &all) };
-    let text = format!("… meanwhile, {told}");
+    let clause = if tally.booked.is_empty() { new_holders(plot, &tally)? } else { bookings(plot, &tally) };
+    let text = format!("… meanwhile, {clause}");
     Some(Step { time_ns, index, actor: String::new(), text, note: None, emphasis: Emphasis::Summary })
 }
 
 /// Returns one clause for each kind of action.
-fn parts(plot: &Plot<'_>, all: &Tally) -> Vec<String> {
+fn parts(plot: &Plot<'_>, tally: &Tally) -> Vec<String> {
     let Words { job, done, .. } = plot.words();
     let mut parts = Vec::new();
-    if !all.booked.is_empty() {
-        parts.push(bookings(plot, all));
+    if !tally.booked.is_empty() {
+        parts.push(bookings(plot, tally));
     }
-    if all.found_charged > 0 {
-        parts.push(match all.found_charged {
+    if tally.found_charged > 0 {
+        parts.push(match tally.found_charged {
             1 => format!("one {job} is skipped (already {done})"),
             number => format!("{} are skipped (already {done})", count(number, job)),
         });
     }
-    if all.refused > 0 {
-        parts.push(format!("{} rejected", count(all.refused, "request")));
+    if tally.refused > 0 {
+        parts.push(format!("{} rejected", count(tally.refused, "request")));
     }
-    if all.gave_up > 0 {
-        parts.push(format!("{} aborted", count(all.gave_up, "attempt")));
+    if tally.gave_up > 0 {
+        parts.push(format!("{} aborted", count(tally.gave_up, "attempt")));
     }
-    if all.overlaps > 0 && plot.cast.has_service(None) {
-        parts.push(count(all.overlaps, "double holder"));
+    if tally.overlaps > 0 && plot.cast.has_service(None) {
+        parts.push(count(tally.overlaps, "double holder"));
     }
-    if all.faults > 0 {
-        parts.push(count(all.faults, "more fault"));
+    if tally.faults > 0 {
+        parts.push(count(tally.faults, "more fault"));
     }
-    if all.anomalies > 0 {
-        let verb = if all.anomalies == 1 { "corrupts" } else { "corrupt" };
-        parts.push(format!("{}\u{a0}of these writes {verb} the data", in_words(all.anomalies)));
+    if tally.anomalies > 0 {
+        let verb = if tally.anomalies == 1 { "corrupts" } else { "corrupt" };
+        parts.push(format!("{}\u{a0}of these writes {verb} the data", in_words(tally.anomalies)));
     }
-    parts.extend(new_holders(plot, all));
+    parts.extend(new_holders(plot, tally));
     parts
 }
 
 /// Names the clients that acquired the lock and were still working at the end of the gap.
-fn new_holders(plot: &Plot<'_>, all: &Tally) -> Option<String> {
+fn new_holders(plot: &Plot<'_>, tally: &Tally) -> Option<String> {
     // Without a lock, every client is always working.
-    if !plot.cast.has_service(None) || all.still_busy.is_empty() {
+    if !plot.cast.has_service(None) || tally.still_busy.is_empty() {
         return None;
     }
-    let workers: Vec<WorkerId> = all.still_busy.iter().map(|(worker, _)| *worker).collect();
-    let tokens: Vec<u64> = all.still_busy.iter().filter_map(|(_, token)| *token).collect();
+    let workers: Vec<WorkerId> = tally.still_busy.iter().map(|(worker, _)| *worker).collect();
+    let tokens: Vec<u64> = tally.still_busy.iter().filter_map(|(_, token)| *token).collect();
     let verb = if workers.len() == 1 { "acquires" } else { "acquire" };
     let tokens = if tokens.is_empty() { String::new() } else { format!(" ({})", numbered("token", &tokens)) };
     Some(format!("{} {verb} the lock{tokens}", plot.cast.workers(&workers)))
 }
 
 /// Formats `client-1 writes debit 3 (token 2)` or `client-1 and client-3 charge 2 invoices (debits 1 and 2)`.
-fn bookings(plot: &Plot<'_>, done: &Tally) -> String {
-    let ending = if done.workers.len() == 1 { "s" } else { "" };
-    let who = plot.cast.workers(&done.workers);
+fn bookings(plot: &Plot<'_>, tally: &Tally) -> String {
+    let ending = if tally.workers.len() == 1 { "s" } else { "" };
+    let who = plot.cast.workers(&tally.workers);
     let mut terms = Vec::new();
     let what = if plot.workload.shares_jobs {
         let Words { job, act, .. } = plot.words();
-        terms.push(debits(&done.booked));
-        format!("{act}{ending} {}", count(done.booked.len(), job))
+        terms.push(debits(&tally.booked));
+        format!("{act}{ending} {}", count(tally.booked.len(), job))
     } else {
-        format!("write{ending} {}", debits(&done.booked))
+        format!("write{ending} {}", debits(&tally.booked))
     };
-    if !done.tokens.is_empty() {
-        terms.push(numbered("token", &done.tokens));
+    if !tally.tokens.is_empty() {
+        terms.push(numbered("token", &tally.tokens));
     }
     let terms = if terms.is_empty() { String::new() } else { format!(" ({})", terms.join("; ")) };
     format!("{who} {what}{terms}")
@@ -149,41 +154,42 @@ fn bookings(plot: &Plot<'_>, done: &Tally) -> String {
 
 impl Tally {
     fn of(left_out: &[&Line]) -> Self {
-        let mut done = Tally::default();
+        let mut tally = Tally::default();
         for line in left_out {
-            done.anomalies += usize::from(line.step.emphasis == Emphasis::Harm);
-            done.overlaps += usize::from(line.is_overlap);
+            tally.anomalies += usize::from(line.step.emphasis == Emphasis::Harm);
+            tally.overlaps += usize::from(line.is_overlap);
             match line.action {
                 Some(Action::Acquired { worker, token }) => {
-                    done.still_busy.retain(|(other, _)| *other != worker);
-                    done.still_busy.push((worker, token));
+                    tally.still_busy.retain(|(other, _)| *other != worker);
+                    tally.still_busy.push((worker, token));
                 }
                 Some(Action::Booked { worker, debit }) => {
-                    done.booked.push(debit);
-                    let token = done.finish(worker);
-                    done.tokens.extend(token);
-                    if !done.workers.contains(&worker) {
-                        done.workers.push(worker);
+                    tally.booked.push(debit);
+                    let token = tally.finish(worker);
+                    tally.tokens.extend(token);
+                    if !tally.workers.contains(&worker) {
+                        tally.workers.push(worker);
                     }
                 }
                 Some(Action::FoundCharged { worker }) => {
-                    done.found_charged += 1;
-                    done.finish(worker);
+                    tally.found_charged += 1;
+                    tally.finish(worker);
                 }
                 Some(Action::GaveUp) => {
-                    done.gave_up += 1;
+                    tally.gave_up += 1;
                 }
-                Some(Action::Refused) => done.refused += 1,
-                Some(Action::FaultFired) => done.faults += 1,
+                Some(Action::Refused) => tally.refused += 1,
+                Some(Action::FaultFired) => tally.faults += 1,
                 Some(Action::Granted) | None => {}
             }
         }
-        done
+        tally
     }
 
     /// Marks `worker` as finished. Returns its token if it acquired the lock within this gap.
     fn finish(&mut self, worker: WorkerId) -> Option<u64> {
         let busy = self.still_busy.iter().position(|(other, _)| *other == worker)?;
-        self.still_busy.remove(busy).1
+        let (_, token) = self.still_busy.remove(busy);
+        token
     }
 }

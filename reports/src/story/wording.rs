@@ -1,9 +1,14 @@
 //! Formats numbers, times and lists for narratives.
+//!
+//! A no-break space (U+00A0) joins each number to its unit or noun, so that wrapping does not separate them.
 
 use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::DebitId;
 
 use crate::numbers::grouped;
+
+/// The number of characters that are kept of an error message from a history.
+const MESSAGE_LENGTH_MAX: usize = 60;
 
 /// Formats a timestamp to the millisecond: `25.856 s`.
 pub(crate) fn instant(ns: u64) -> String {
@@ -13,6 +18,7 @@ pub(crate) fn instant(ns: u64) -> String {
 
 /// Formats a duration: `18.117 s`, `700 ms`, `0.3 ms`.
 pub(crate) fn span(ns: u64) -> String {
+    // Each threshold is where rounding reaches the next format: 999.5 ms is `1 s`, and 9.95 ms is `10 ms`.
     if ns >= 999_500_000 {
         let ms = rounded_ms(ns);
         match ms % 1000 {
@@ -122,7 +128,7 @@ pub(crate) fn capitalised(text: &str) -> String {
 
 /// Strips control characters from an untrusted message and truncates it.
 pub(super) fn plain(message: &str) -> String {
-    message.chars().filter(|letter| !letter.is_control()).take(60).collect()
+    message.chars().filter(|letter| !letter.is_control()).take(MESSAGE_LENGTH_MAX).collect()
 }
 
 #[cfg(test)]

@@ -1,4 +1,6 @@
-//! Advice that follows from the checker's blame alone.
+//! Advice that follows from the checker's blame alone, with one function or constant for each blamed party.
+//!
+//! It applies if the diagnosis found no more specific cause. See `holder` for a finding in which no code is at fault.
 
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{ClientBug, FindingKind, ResourceFault, ServiceFault};
@@ -51,6 +53,7 @@ pub(super) fn client(plot: &Plot<'_>, finding: &Finding, bug: ClientBug) -> Stri
     words.to_owned()
 }
 
+/// Addresses a finding of clients that take no lock.
 fn no_lock(plot: &Plot<'_>, finding: &Finding) -> String {
     let (ledger, Words { act, done, .. }) = (plot.cast.resource(finding.resource), plot.words());
     match finding.kind {

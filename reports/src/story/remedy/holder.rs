@@ -1,4 +1,7 @@
 //! Advice for a holder that was late although its code is correct.
+//!
+//! No lock can prevent that. If the data was damaged, the advice is a fence at the resource. If there was only a
+//! double holder, it explains what kept the data intact, and whether that can be relied on.
 
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Assumption, Blame, FindingKind};
@@ -10,7 +13,7 @@ use crate::story::plot::Plot;
 use crate::story::wording::{harm, instant};
 
 pub(super) fn text(plot: &Plot<'_>, narrator: &Narrator<'_>, finding: &Finding) -> String {
-    let is_damage = |it: &&Finding| it.kind != FindingKind::Overlap && it.older == finding.older;
+    let is_damage = |other: &&Finding| other.kind != FindingKind::Overlap && other.older == finding.older;
     match plot.case.analysis.findings.iter().find(is_damage) {
         _ if finding.kind != FindingKind::Overlap => check_at_resource(plot, finding),
         Some(damage) => format!(
@@ -39,19 +42,19 @@ fn overlap(plot: &Plot<'_>, narrator: &Narrator<'_>, finding: &Finding) -> Strin
         );
     }
     let is_older = |worker| Some(worker) == older;
-    let is_late = |reason| reason == CeaseReason::DeadlinePassed;
-    let gave_up = plot
-        .entries
-        .iter()
-        .any(|entry| matches!(&entry.event, Event::Cease(it) if is_late(it.reason) && is_older(it.worker)));
-    // A request under the client's later grant is not stale, whatever its token.
-    let is_stale = |it: &Refuse| {
-        is_older(it.worker)
-            && (it.hold.is_none() || it.hold == finding.older || plot.cast.fence(None).promise().keys)
+    let gave_up = plot.entries.iter().any(|entry| match &entry.event {
+        Event::Cease(cease) => cease.reason == CeaseReason::DeadlinePassed && is_older(cease.worker),
+        _ => false,
+    });
+    let checks_keys = plot.cast.fence(None).promise().keys;
+    // A request under the client's later grant is not stale, whatever its token. An idempotency key rejects a
+    // repetition under any grant.
+    let is_stale = |refuse: &Refuse| {
+        is_older(refuse.worker) && (refuse.hold.is_none() || refuse.hold == finding.older || checks_keys)
     };
     let was_refused =
-        plot.entries.iter().any(|entry| matches!(&entry.event, Event::Refuse(it) if is_stale(it)));
-    if was_refused && plot.cast.fence(None).promise().keys {
+        plot.entries.iter().any(|entry| matches!(&entry.event, Event::Refuse(refuse) if is_stale(refuse)));
+    if was_refused && checks_keys {
         format!(
             "Nothing more was needed: the {ledger} recognised the {job}'s idempotency key and rejected \
              the second {act}. This works regardless of sender and timing."

@@ -1,4 +1,5 @@
-//! Lines for a client's lease checks, conclusions and jobs.
+//! Writes a story's lines for what a client does on its own: it checks its lease, concludes that it holds or has lost
+//! the lock, and starts or abandons jobs. Notes point out where the client is wrong about the lock.
 
 use fencepost_checker::history::{
     Begin, Belief, Cease, CeaseReason, Check, CheckDepth, Entry, GiveUp, GiveUpReason, LossReason, Lost,
@@ -22,15 +23,17 @@ impl Narrator<'_> {
 
     /// Reports the deadlines before `entry` that a running holder ignored. They leave no entry of their own.
     pub(in crate::story) fn on_ignored_deadlines(&mut self, entry: &Entry) {
-        let passed = |&hold| {
-            Some((self.state.of(Some(hold)).work.deadline_ns.filter(|&ns| ns < entry.time_ns)?, hold))
+        let passed_deadline = |&hold| {
+            let deadline_ns = self.state.of(Some(hold)).work.deadline_ns?;
+            (deadline_ns < entry.time_ns).then_some((deadline_ns, hold))
         };
-        let mut passed: Vec<_> = self.unwatched.iter().filter_map(passed).collect();
+        let mut passed: Vec<_> = self.unwatched.iter().filter_map(passed_deadline).collect();
         passed.sort_unstable();
         for (deadline_ns, hold) in passed {
             self.unwatched.remove(&hold);
             let status = self.state.of(Some(hold));
-            let Some(worker) = status.worker.filter(|&it| status.believes && !self.is_paused(it)) else {
+            let Some(worker) = status.worker.filter(|&worker| status.believes && !self.is_paused(worker))
+            else {
                 continue;
             };
             let text = match self.plot.reports_suspension() {
@@ -39,6 +42,7 @@ impl Narrator<'_> {
                 }
                 false => "reaches its deadline without a renewal",
             };
+            // The line is dated at the deadline, but not before the previous line, so that the story stays in order.
             let time_ns = self.lines.last().map_or(0, |line| line.step.time_ns).max(deadline_ns);
             let line =
                 self.push_line(entry, self.plot.cast.worker(worker), text.to_owned()).about(Some(hold));
@@ -47,6 +51,7 @@ impl Narrator<'_> {
         }
     }
 
+    /// Reports a client's check of its lease, with a note if the check passes although the tenure has ended.
     pub(in crate::story) fn on_check(&mut self, entry: &Entry, check: &Check) {
         self.state.work(check.hold).checked = Some((entry.time_ns, check.passed));
         let status = self.state.of(Some(check.hold));
@@ -83,6 +88,7 @@ impl Narrator<'_> {
         }
     }
 
+    /// Reports that a client stops because it takes its lock for lost, and whether it is right.
     pub(in crate::story) fn on_lost(&mut self, entry: &Entry, lost: &Lost) {
         let status = self.state.of(Some(lost.hold));
         let (knew, is_wrong) = (status.knew_before(entry), status.ended.is_none());
@@ -104,7 +110,7 @@ impl Narrator<'_> {
         let line = self.push_line(entry, self.plot.cast.worker(lost.worker), format!("{how}, and stops"));
         line.about(Some(lost.hold)).action(Action::GaveUp);
         if is_measured {
-            // Only the service knows whether it is right.
+            // A real run lacks the service's records, which would show whether the client is right.
             return;
         }
         if is_wrong && lost.reason != LossReason::SessionLost {
@@ -114,6 +120,7 @@ impl Narrator<'_> {
         }
     }
 
+    /// Reports that a client stops acting on its lock without releasing it.
     pub(in crate::story) fn on_cease(&mut self, entry: &Entry, cease: &Cease) {
         let status = self.state.of(Some(cease.hold));
         let (knew, wrote) = (status.knew_before(entry), status.work.sent_ns.is_some());

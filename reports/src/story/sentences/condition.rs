@@ -1,4 +1,6 @@
-//! Text for degraded network links and disks.
+//! Describes, for a story, a node's network links or disk when they degrade or return to normal.
+//!
+//! Such a fault carries the complete new condition, so one without any impairment is the return to normal.
 
 use fencepost_checker::history::Nemesis;
 

@@ -1,4 +1,7 @@
-//! Lines for ordinary reads, writes and charges. See `fence` for stale and rejected ones.
+//! Writes a story's lines for ordinary reads, writes and charges, and for a resource's recovery.
+//!
+//! A write has three entries: it is sent, applied and acknowledged. They share one line if all goes promptly and
+//! well. See `fence` for a write that is delayed, stale, harmful or rejected.
 
 use fencepost_checker::history::{Apply, EndCause, Entry, F, Op, OpId, Record, Recover, ResourceId, Value};
 use fencepost_models::catalogue::behaviour::Mistake;
@@ -7,8 +10,7 @@ use fencepost_models::workload::Words;
 
 use crate::story::Emphasis;
 use crate::story::narrator::{Action, Narrator};
-use crate::story::plot::Plot;
-use crate::story::plot::noun;
+use crate::story::plot::{Plot, noun};
 use crate::story::servers::Design;
 use crate::story::state::{GrantState, HighestToken};
 use crate::story::wording::{debits, instant, money, span, token};
@@ -19,8 +21,9 @@ impl Narrator<'_> {
             self.state.work(hold).read_ns = Some(entry.time_ns);
         }
         let fence = self.plot.cast.fence(op.resource).promise();
-        let shown = op.token.filter(|_| fence.compares_tokens(true));
-        let shows = shown.map(|number| format!(" with {}", token(number))).unwrap_or_default();
+        // A read's token is mentioned only if the fence checks it.
+        let checked_token = op.token.filter(|_| fence.compares_tokens(true));
+        let with_token = checked_token.map(|number| format!(" with {}", token(number))).unwrap_or_default();
         let ledger = self.plot.cast.resource(op.resource);
         let Words { job, done, .. } = self.plot.words();
         let mut action = None;
@@ -33,14 +36,14 @@ impl Narrator<'_> {
                 )
             }
             Some(Value::Record(record)) => {
-                format!("reads the {ledger}{shows}: {}", contents(record, self.plot))
+                format!("reads the {ledger}{with_token}: {}", contents(record, self.plot))
             }
             Some(Value::Charged(charged)) if charged.debits.is_empty() => {
-                format!("checks{shows} whether {job}\u{a0}{} is {done}: no", charged.invoice)
+                format!("checks{with_token} whether {job}\u{a0}{} is {done}: no", charged.invoice)
             }
             Some(Value::Charged(charged)) if self.plot.case.mistake() == Some(Mistake::NoDoneCheck) => {
                 format!(
-                    "reads the {ledger}{shows}, but ignores that {job}\u{a0}{} is {done}",
+                    "reads the {ledger}{with_token}, but ignores that {job}\u{a0}{} is {done}",
                     charged.invoice
                 )
             }
@@ -48,11 +51,11 @@ impl Narrator<'_> {
                 action = Some(Action::FoundCharged { worker: op.worker });
                 let paid = debits(&charged.debits);
                 format!(
-                    "checks{shows} whether {job}\u{a0}{} is {done}: yes ({paid}), nothing to do",
+                    "checks{with_token} whether {job}\u{a0}{} is {done}: yes ({paid}), nothing to do",
                     charged.invoice
                 )
             }
-            _ => format!("reads the {ledger}{shows}"),
+            _ => format!("reads the {ledger}{with_token}"),
         };
         let raised = self.raised_token(op.resource.unwrap_or_default(), op.op);
         let outdated = self.plot.lifecycle(op.op).is_from_snapshot.then(|| {
@@ -91,11 +94,8 @@ impl Narrator<'_> {
     }
 
     pub(in crate::story) fn on_call_ok(&mut self, entry: &Entry, op: &Op) {
-        let took = self
-            .plot
-            .lifecycle(op.op)
-            .invoked_ns
-            .map(|invoked_ns| format!(" after {}", span(entry.time_ns.saturating_sub(invoked_ns))));
+        let took_ns = self.plot.lifecycle(op.op).elapsed_ns(entry.time_ns);
+        let took = took_ns.map(|took_ns| format!(" after {}", span(took_ns)));
         let text = format!("receives the slow service's response{}", took.unwrap_or_default());
         self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold);
     }
@@ -122,8 +122,7 @@ impl Narrator<'_> {
         };
         let again = op.retry_of.map(|_| " (a retry)");
         let late = self.lateness(op);
-        let at = self.lines.len();
-        self.sent.insert(op.op, at);
+        self.sent.insert(op.op, self.lines.len());
         let text = text + again.unwrap_or_default();
         let line = self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold);
         line.turn(late);
@@ -158,6 +157,7 @@ impl Narrator<'_> {
         }
     }
 
+    /// Reports a write or charge that the resource has accepted. A routine one replaces the line that sent it.
     pub(in crate::story) fn on_apply(&mut self, entry: &Entry, apply: &Apply) {
         self.record_highest_token(entry, apply);
         if !matches!(apply.f, F::Write | F::Charge) {
@@ -169,8 +169,8 @@ impl Narrator<'_> {
         let booking = self.plot.chronicle.bookings.get(&entry.index).cloned().unwrap_or_default();
         let is_stale = self.state.successor(apply.hold).is_some();
         let does_no_harm = booking.gone.is_empty() && booking.settled_by.is_none();
-        let is_quiet = self.plot.lifecycle(apply.op).was_prompt() && !is_stale && does_no_harm;
-        if !is_quiet {
+        let is_routine = self.plot.lifecycle(apply.op).was_prompt() && !is_stale && does_no_harm;
+        if !is_routine {
             self.on_unusual_apply(entry, apply, &booking);
             return;
         }
@@ -209,19 +209,19 @@ impl Narrator<'_> {
     /// Records the request if it raised the resource's highest token.
     fn record_highest_token(&mut self, entry: &Entry, apply: &Apply) {
         let Some(number) = apply.bar_after.filter(|_| apply.bar_after > apply.bar_before) else { return };
-        let bar = HighestToken {
+        let highest = HighestToken {
             token: number,
             op: apply.op,
             worker: apply.worker,
             f: apply.f,
             time_ns: entry.time_ns,
         };
-        self.state.highest_tokens.insert(apply.resource, bar);
+        self.state.highest_tokens.insert(apply.resource, highest);
     }
 
     /// Returns the new highest token if `op` raised it and a request with a lower one may still arrive.
     fn raised_token(&self, resource: ResourceId, op: OpId) -> Option<u64> {
-        let number = self.state.highest_tokens.get(&resource).filter(|bar| bar.op == op)?.token;
+        let number = self.state.highest_tokens.get(&resource).filter(|highest| highest.op == op)?.token;
         let may_come = |status: &GrantState| {
             status.token.is_some_and(|older| older < number)
                 && (status.believes || (status.is_in_flight() && status.learnt.is_none()))
@@ -258,8 +258,10 @@ impl Narrator<'_> {
         }
     }
 
+    /// Reports the state from which a resource continues, and the debits and the highest token that it has lost.
     pub(in crate::story) fn on_recover(&mut self, entry: &Entry, recover: &Recover) {
-        let bar = recover.bar.map(|bar| format!(" with highest {}", token(bar))).unwrap_or_default();
+        let with_highest =
+            recover.bar.map(|highest| format!(" with highest {}", token(highest))).unwrap_or_default();
         // Each server of a replicated database has its own copy, and two may serve clients in turn.
         let is_replicated = self.plot.design() == Some(Design::Replicated)
             && self.plot.case.run.is_some_and(|run| run.config.data() != DataPlacement::Elsewhere);
@@ -269,12 +271,12 @@ impl Narrator<'_> {
             Some(run) if run.config.is_data_moved() => "continues from what its server has kept",
             _ => "recovers from a crash",
         };
-        let text = format!("{how}{bar}: {}", contents(&recover.record, self.plot));
+        let text = format!("{how}{with_highest}: {}", contents(&recover.record, self.plot));
         let forgot = self
             .state
             .highest_tokens
             .get(&recover.resource)
-            .filter(|bar| recover.bar < Some(bar.token))
+            .filter(|highest| recover.bar < Some(highest.token))
             .copied();
         let fates = self.plot.chronicle.debits.values().filter(|fate| self.plot.is_observed(fate.debit.id));
         let gone = fates.filter(|fate| fate.gone.is_some_and(|gone| gone.index == entry.index));
@@ -284,11 +286,11 @@ impl Narrator<'_> {
         if !gone.is_empty() {
             line.note(Emphasis::Turn, format!("the recovered record lacks {}", debits(&gone)));
         }
-        if let Some(bar) = forgot {
-            let when = instant(bar.time_ns);
+        if let Some(highest) = forgot {
+            let when = instant(highest.time_ns);
             line.note(
                 Emphasis::Turn,
-                format!("it has forgotten {}, which it saw at {when}", token(bar.token)),
+                format!("it has forgotten {}, which it saw at {when}", token(highest.token)),
             );
         }
     }

@@ -1,4 +1,8 @@
-//! Lines for injected faults.
+//! Writes a story's lines for the start and end of each injected fault, with the progress and the lease of the client
+//! that it hits.
+//!
+//! It also tracks which nodes are paused or down, and marks the grants that a fault affects. The story of a run without
+//! findings focuses on those grants.
 
 use fencepost_checker::history::{CheckDepth, Entry, Nemesis, NodeId, StopKind, WorkerId};
 
@@ -27,6 +31,7 @@ impl FaultText {
 }
 
 impl Narrator<'_> {
+    /// Reports the fault at `position` in the history, unless it has no effect on the run.
     pub(in crate::story) fn on_fault(&mut self, position: usize, entry: &Entry, fault: &Nemesis) {
         // The cuts of one instant share a line, so they are judged together.
         let is_link = matches!(fault, Nemesis::Cut { .. } | Nemesis::Heal { .. });
@@ -111,7 +116,7 @@ impl Narrator<'_> {
     }
 
     fn on_pause(&mut self, node: NodeId, kind: StopKind, now_ns: u64) -> FaultText {
-        let text = format!("IS PAUSED {}{}", cause(kind), self.progress(node));
+        let text = format!("IS PAUSED {}{}", pause_cause(kind), self.progress(node));
         self.state.paused.insert(node, (now_ns, kind));
         self.node_fault(node, text)
     }
@@ -131,7 +136,7 @@ impl Narrator<'_> {
 
     /// Marks the grants that a fault on `node` affects, and returns the fault's description.
     fn node_fault(&mut self, node: NodeId, text: String) -> FaultText {
-        self.touch(node);
+        self.mark_affected(node);
         FaultText::begins(self.plot.cast.machine(node), text)
     }
 
@@ -143,19 +148,20 @@ impl Narrator<'_> {
             status.ended.is_none()
                 && status.ends_ns().is_some_and(|until_ns| until_ns > now_ns)
                 && self.plot.cast.has_service(status.lock)
-                && !self.plot.servers.as_ref().is_some_and(|it| it.has_lost(hold, now_ns))
+                && !self.plot.servers.as_ref().is_some_and(|servers| servers.has_lost(hold, now_ns))
         })
     }
 
-    /// Marks the grants of the workers on `node` as affected, or all current owners if it has no workers.
-    pub(super) fn touch(&mut self, node: NodeId) {
+    /// Marks the grants of the workers on `node` as affected. A node without workers, such as a server, serves
+    /// every client, so all current owners are marked.
+    pub(super) fn mark_affected(&mut self, node: NodeId) {
         let workers = self.plot.cast.workers_on(node);
-        let mut hit: Vec<_> = workers.iter().flat_map(|&worker| self.state.beliefs(worker)).collect();
-        hit.extend(workers.iter().filter_map(|&worker| self.state.unacknowledged(worker)));
+        let mut holds: Vec<_> = workers.iter().flat_map(|&worker| self.state.beliefs(worker)).collect();
+        holds.extend(workers.iter().filter_map(|&worker| self.state.unacknowledged(worker)));
         if workers.is_empty() {
-            hit.extend(self.state.locks().into_iter().filter_map(|lock| self.state.owner(lock)));
+            holds.extend(self.state.locks().into_iter().filter_map(|lock| self.state.owner(lock)));
         }
-        self.touched.extend(hit);
+        self.affected.extend(holds);
     }
 
     /// Describes how far the node's worker had progressed. Empty unless the node has exactly one worker.
@@ -172,17 +178,19 @@ impl Narrator<'_> {
         };
         let checks_lease =
             self.plot.cast.policy(worker).is_some_and(|policy| policy.check == CheckDepth::BeforeWrite);
-        match status {
-            _ if status.work.wrote_ns.is_some() => format!(", after its {noun}"),
-            _ if status.work.sent_ns.is_some() => format!(", with its {noun} in flight"),
-            _ if status.work.checked.is_some_and(|(_, passed)| passed) => {
-                format!(", after its check and before it sends its {noun}")
-            }
-            _ if status.work.read_ns.is_some() && checks_lease => {
-                ", in the middle of its work, before its check".to_owned()
-            }
-            _ if status.work.read_ns.is_some() => format!(", before it sends its {noun}"),
-            _ => ", just after acquiring the lock".to_owned(),
+        let work = status.work;
+        if work.wrote_ns.is_some() {
+            format!(", after its {noun}")
+        } else if work.sent_ns.is_some() {
+            format!(", with its {noun} in flight")
+        } else if work.checked.is_some_and(|(_, passed)| passed) {
+            format!(", after its check and before it sends its {noun}")
+        } else if work.read_ns.is_some() && checks_lease {
+            ", in the middle of its work, before its check".to_owned()
+        } else if work.read_ns.is_some() {
+            format!(", before it sends its {noun}")
+        } else {
+            ", just after acquiring the lock".to_owned()
         }
     }
 
@@ -206,7 +214,7 @@ impl Narrator<'_> {
 
     /// Clears the state of a dead process and describes any lock that it leaves held.
     fn clear_process(&mut self, node: NodeId) -> String {
-        self.touch(node);
+        self.mark_affected(node);
         self.state.paused.remove(&node);
         self.state.busy.remove(&node);
         let workers: Vec<WorkerId> = self.plot.cast.workers_on(node);
@@ -232,7 +240,8 @@ impl Narrator<'_> {
     }
 }
 
-pub(in crate::story) fn cause(kind: StopKind) -> &'static str {
+/// Returns the phrase that follows `IS PAUSED`.
+pub(in crate::story) fn pause_cause(kind: StopKind) -> &'static str {
     match kind {
         StopKind::Gc => "by garbage collection",
         StopKind::Sigstop => "by a signal (SIGSTOP)",

@@ -1,4 +1,8 @@
-//! Lines for the resource's key decisions: accepting a stale or destructive write, and rejecting a request.
+//! Writes a story's lines for the resource's key decisions: accepting a stale or destructive write, and rejecting a
+//! request.
+//!
+//! Each line gives the fence's reason, and its notes give the effect on the debits. The history calls the highest
+//! token that a resource has seen its `bar`.
 
 use fencepost_checker::chronicle::{Booking, DebitEnd};
 use fencepost_checker::history::{Apply, Compared, DebitId, Entry, F, Hold, Op, Refuse, RefuseReason, Value};
@@ -8,6 +12,9 @@ use crate::story::Emphasis;
 use crate::story::narrator::{Action, Narrator, NearMiss};
 use crate::story::plot::noun;
 use crate::story::wording::{debits, instant, money, plain, span, token};
+
+/// The time that a failed request took is mentioned only if it is longer than this.
+const SLOW_FAILURE_NS: u64 = 1_000_000_000;
 
 impl Narrator<'_> {
     /// Reports an accepted write or charge that is stale, is delayed or causes an anomaly.
@@ -49,34 +56,34 @@ impl Narrator<'_> {
         }
     }
 
-    /// Explains why the fence let the request through.
+    /// Explains why the fence let the request through. `newer` is the grant that has superseded the request's, if any.
     fn reason_to_accept(&self, apply: &Apply, newer: Option<Hold>) -> String {
         let newest = self.state.of(newer).token;
-        let shown = apply.token.map(token);
+        let sent_token = apply.token.map(token);
         let Words { job, act, .. } = self.plot.words();
         let fence = self.plot.cast.fence(Some(apply.resource)).promise();
         if fence.has_bar() {
-            return match (shown, apply.bar_before) {
-                (Some(shown), Some(bar)) if apply.token > Some(bar) => {
-                    format!(": {shown} is above the highest it has seen, {bar}")
+            return match (sent_token, apply.bar_before) {
+                (Some(sent_token), Some(highest)) if apply.token > Some(highest) => {
+                    format!(": {sent_token} is above the highest it has seen, {highest}")
                 }
-                (Some(shown), Some(_)) => format!(": {shown} is the highest it has seen"),
-                (Some(shown), None) => format!(": {shown} is the first it has seen"),
+                (Some(sent_token), Some(_)) => format!(": {sent_token} is the highest it has seen"),
+                (Some(sent_token), None) => format!(": {sent_token} is the first it has seen"),
                 (None, _) => ", although it carries no token".to_owned(),
             };
         }
-        match (shown, newest, apply.version_read) {
+        match (sent_token, newest, apply.version_read) {
             (_, _, Some(version)) if fence.versions => {
                 format!(": the record was still at version\u{a0}{version}, the one that was read")
             }
             _ if fence.versions => ", although it specifies no version".to_owned(),
             _ if fence.keys => format!(": it is the first {act} with this {job}'s idempotency key"),
-            (Some(shown), Some(newest), _) if apply.token >= Some(newest) => format!(
-                " with {shown}. Tokens are not checked (fence off), and the later grant has {}, which is no higher",
+            (Some(sent_token), Some(newest), _) if apply.token >= Some(newest) => format!(
+                " with {sent_token}. Tokens are not checked (fence off), and the later grant has {}, which is no higher",
                 token(newest)
             ),
-            (Some(shown), Some(newest), _) => format!(
-                " with {shown}, although {} has since been granted. Tokens are not checked (fence off)",
+            (Some(sent_token), Some(newest), _) => format!(
+                " with {sent_token}, although {} has since been granted. Tokens are not checked (fence off)",
                 token(newest)
             ),
             _ => ": it accepts everything (fence off)".to_owned(),
@@ -129,6 +136,7 @@ impl Narrator<'_> {
             let note = format!("{job}\u{a0}{invoice} is {done} a SECOND time, after {first}");
             anomalies.push((Emphasis::Harm, note));
         }
+        // A debit counts as lost only if it is never restored, and was acknowledged or read.
         let (permanent, temporary): (Vec<DebitId>, Vec<DebitId>) =
             booking.gone.iter().partition(|&&id| self.is_permanently_lost(entry, id));
         let (lost, unobserved): (Vec<DebitId>, Vec<DebitId>) =
@@ -136,7 +144,7 @@ impl Narrator<'_> {
         let debits_of = &self.plot.chronicle.debits;
         let name = self.plot.cast.worker(apply.worker);
         if !lost.is_empty() {
-            let (ids, is, it) = named(&lost);
+            let (ids, is, them) = named(&lost);
             let is_seen_only = |id: &DebitId| debits_of.get(id).is_none_or(|fate| !fate.is_confirmed);
             let evidence = match self.acknowledged_to(&lost) {
                 Some(acknowledged) if lost.iter().any(is_seen_only) => {
@@ -145,17 +153,17 @@ impl Narrator<'_> {
                 Some(acknowledged) => acknowledged,
                 None => "seen by a read".to_owned(),
             };
-            let why = format!("{name}'s read did not include {it}");
+            let why = format!("{name}'s read did not include {them}");
             anomalies.push((Emphasis::Harm, format!("{ids} {is} LOST after being {evidence}: {why}")));
         }
         if !temporary.is_empty() {
-            let (ids, is, it) = named(&temporary);
-            let why = format!("{name}'s read did not include {it}");
+            let (ids, is, them) = named(&temporary);
+            let why = format!("{name}'s read did not include {them}");
             anomalies.push((Emphasis::Harm, format!("{ids} {is} overwritten: {why}")));
         }
         if !unobserved.is_empty() {
-            let (ids, is, it) = named(&unobserved);
-            let note = format!("{ids} {is} overwritten; no client got an acknowledgement for {it}");
+            let (ids, is, them) = named(&unobserved);
+            let note = format!("{ids} {is} overwritten; no client got an acknowledgement for {them}");
             anomalies.push((Emphasis::Harm, note));
         }
         if !booking.back.is_empty() {
@@ -184,6 +192,7 @@ impl Narrator<'_> {
         (!workers.is_empty()).then(|| format!("acknowledged to {names}"))
     }
 
+    /// Reports a rejected request. That averts an anomaly, unless the fence has turned away the current holder.
     pub(in crate::story) fn on_reject(&mut self, entry: &Entry, refuse: &Refuse) {
         self.refusals.insert(refuse.op, refuse.reason);
         let newer = self.state.successor(refuse.hold);
@@ -220,24 +229,22 @@ impl Narrator<'_> {
     fn reason_to_reject(&self, refuse: &Refuse) -> String {
         match refuse.reason {
             RefuseReason::StaleToken => {
-                let shown = refuse.token.map_or_else(|| "its token".to_owned(), token);
-                let bar = self
-                    .state
-                    .highest_tokens
-                    .get(&refuse.resource)
-                    .filter(|bar| Some(bar.token) == refuse.bar);
-                match (bar, refuse.bar) {
-                    (Some(bar), _) => {
-                        let name = self.plot.cast.worker(bar.worker);
-                        let when = instant(bar.time_ns);
+                let sent_token = refuse.token.map_or_else(|| "its token".to_owned(), token);
+                let raised = self.state.highest_tokens.get(&refuse.resource);
+                match (raised.filter(|highest| Some(highest.token) == refuse.bar), refuse.bar) {
+                    (Some(highest), _) => {
+                        let name = self.plot.cast.worker(highest.worker);
+                        let when = instant(highest.time_ns);
                         format!(
-                            "{shown} is below {}, which {name} sent with its {} at {when}",
-                            bar.token,
-                            noun(bar.f)
+                            "{sent_token} is below {}, which {name} sent with its {} at {when}",
+                            highest.token,
+                            noun(highest.f)
                         )
                     }
-                    (None, Some(bar)) => format!("{shown} is below {bar}, the highest it has seen"),
-                    (None, None) => format!("{shown} is below one that it has seen"),
+                    (None, Some(highest)) => {
+                        format!("{sent_token} is below {highest}, the highest it has seen")
+                    }
+                    (None, None) => format!("{sent_token} is below one that it has seen"),
                 }
             }
             RefuseReason::Overtaken => "a newer request with the same token arrived first".to_owned(),
@@ -266,7 +273,7 @@ impl Narrator<'_> {
         if fence.tokens != Compared::Writes || newer.is_none() {
             return;
         }
-        let next = self.state.others(refuse.hold, true).next();
+        let next = self.state.later_grants(refuse.hold).next();
         if let Some(next) = next
             && let (Some(newer), Some(read_ns), Some(wrote_ns)) =
                 (next.worker, next.work.read_ns, next.work.wrote_ns)
@@ -292,10 +299,9 @@ impl Narrator<'_> {
                 format!("learns that its {kind} definitely failed{why}")
             }
         };
-        let took_ns =
-            self.plot.lifecycle(op.op).invoked_ns.map(|invoked_ns| entry.time_ns.saturating_sub(invoked_ns));
+        let took_ns = self.plot.lifecycle(op.op).elapsed_ns(entry.time_ns);
         let after = took_ns
-            .filter(|&took_ns| took_ns > 1_000_000_000)
+            .filter(|&took_ns| took_ns > SLOW_FAILURE_NS)
             .map(|took_ns| format!(", after {}", span(took_ns)));
         let text = text + &after.unwrap_or_default();
         self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold);
@@ -304,6 +310,6 @@ impl Narrator<'_> {
 
 /// Formats debits, and returns the matching verb and object pronoun.
 fn named(ids: &[DebitId]) -> (String, &'static str, &'static str) {
-    let (is, it) = if ids.len() == 1 { ("is", "it") } else { ("are", "them") };
-    (debits(ids), is, it)
+    let (verb, pronoun) = if ids.len() == 1 { ("is", "it") } else { ("are", "them") };
+    (debits(ids), verb, pronoun)
 }

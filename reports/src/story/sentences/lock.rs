@@ -1,4 +1,7 @@
-//! Lines for a client's acquire, renew and release operations.
+//! Writes a story's lines for a client's acquire, renew and release operations, as the client sees them.
+//!
+//! An operation that completes promptly gets one line, and a slow one a line at each end. Notes point out where the
+//! client's view differs from the service's, such as a double holder or a lease that has already ended.
 
 use fencepost_checker::history::{Decider, EndCause, Entry, Event, F, Hold, LockId, Op, WorkerId};
 use fencepost_models::base::rpc::NoReply;
@@ -16,11 +19,14 @@ const WAIT_MIN_NS: u64 = 1_000_000_000;
 const MARGIN_MIN_NS: u64 = 1_000_000_000;
 
 impl Narrator<'_> {
+    /// Reports a request for the lock, if the client will have to wait.
     pub(in crate::story) fn on_acquire(&mut self, entry: &Entry, op: &Op) {
         let lock = op.lock.unwrap_or_default();
         self.state.waiting.insert(op.worker, entry.time_ns);
         let lifecycle = self.plot.lifecycle(op.op);
-        let waits = lifecycle.completed_ns.is_none_or(|got| got.saturating_sub(entry.time_ns) > WAIT_MIN_NS);
+        let waits = lifecycle
+            .completed_ns
+            .is_none_or(|completed_ns| completed_ns.saturating_sub(entry.time_ns) > WAIT_MIN_NS);
         let owner = self.state.owner(lock);
         let holder = self.state.of(owner).worker;
         if !waits || !self.plot.cast.has_service(op.lock) {
@@ -39,6 +45,7 @@ impl Narrator<'_> {
         self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold).beside(owner);
     }
 
+    /// Reports that a client holds the lock, with its token and deadline.
     pub(in crate::story) fn on_acquire_ok(&mut self, entry: &Entry, op: &Op) {
         let cast = &self.plot.cast;
         let lock = op.lock.unwrap_or_default();
@@ -51,7 +58,7 @@ impl Narrator<'_> {
             }
         }
         let status = self.state.of(op.hold);
-        let number = status.token.or(op.token);
+        let granted_token = status.token.or(op.token);
 
         let waited_ns = invoked_ns.map_or(0, |invoked_ns| entry.time_ns.saturating_sub(invoked_ns));
         let (name, from) = (cast.lock_name(op.lock), self.granting_server(op));
@@ -74,7 +81,7 @@ impl Narrator<'_> {
                 true => format!("may work until {}", instant(until_ns)),
                 false => format!("lease until {}", instant(until_ns)),
             });
-            let terms: Vec<String> = number.map(token).into_iter().chain(lease).collect();
+            let terms: Vec<String> = granted_token.map(token).into_iter().chain(lease).collect();
             if !terms.is_empty() {
                 text += &format!(": {}", terms.join(", "));
             }
@@ -84,7 +91,7 @@ impl Narrator<'_> {
         let token_disorder = self.token_disorder(op.hold);
         let over = status.over_for_ns(entry.time_ns);
         let term = status.ended_term(self.plot.cast.term(op.lock));
-        let action = Action::Acquired { worker: op.worker, token: number };
+        let action = Action::Acquired { worker: op.worker, token: granted_token };
         let line =
             self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold).action(action);
         if let Some(over_ns) = over {
@@ -103,13 +110,13 @@ impl Narrator<'_> {
     fn ignored_refusal(&self, op: &Op) -> bool {
         let grant = op.hold.and_then(|hold| self.plot.chronicle.grant(hold));
         self.plot.case.mistake() == Some(Mistake::IgnoreFailedTry)
-            && grant.is_none_or(|it| it.owned.is_empty())
+            && grant.is_none_or(|grant| grant.owned.is_empty())
     }
 
     /// Returns `true` if the client's deadline is well before the expiry at the service.
     fn stops_early(&self, hold: Option<Hold>, until_ns: u64) -> bool {
-        let owed_ns = self.state.of(hold).work.expires_ns;
-        owed_ns.is_some_and(|owed_ns| owed_ns.saturating_sub(until_ns) > MARGIN_MIN_NS)
+        let expires_ns = self.state.of(hold).work.expires_ns;
+        expires_ns.is_some_and(|expires_ns| expires_ns.saturating_sub(until_ns) > MARGIN_MIN_NS)
     }
 
     /// Names the granting server, if it is one of several and decided alone.
@@ -164,11 +171,12 @@ impl Narrator<'_> {
     /// Returns a note if the grant's token is duplicated or out of grant order.
     fn token_disorder(&self, hold: Option<Hold>) -> Option<String> {
         let number = self.state.of(hold).token?;
-        let later = self.state.others(hold, true).filter_map(|other| other.token);
-        let (highest, is_latest) =
-            (self.state.highest_token_before(hold), self.state.successor(hold).is_none());
-        let lowest = if is_latest { None } else { later.min() };
-        match (highest, lowest) {
+        let highest_earlier = self.state.highest_token_before(hold);
+        let lowest_later = match self.state.successor(hold) {
+            Some(_) => self.state.later_grants(hold).filter_map(|later| later.token).min(),
+            None => None,
+        };
+        match (highest_earlier, lowest_later) {
             (Some(before), _) if before == number => {
                 Some(format!("an earlier grant also had {}: a fence cannot order them", token(before)))
             }
@@ -205,6 +213,7 @@ impl Narrator<'_> {
         line.turn(over.map(|over_ns| format!("but the lease ended {} ago", span(over_ns))));
     }
 
+    /// Reports a release at its invocation, together with its outcome if that is prompt.
     pub(in crate::story) fn on_release(&mut self, entry: &Entry, op: &Op) {
         let cast = &self.plot.cast;
         let lifecycle = self.plot.lifecycle(op.op);
@@ -235,7 +244,7 @@ impl Narrator<'_> {
                 format!("tries to release {name}, but the release fails and the grant remains")
             }
             Some(OpOutcome::Failed) => {
-                note = self.first_sign(entry, op);
+                note = self.first_sign_of_loss(entry, op);
                 format!(
                     "tries to release {name}, but {} responds that it is no longer the holder",
                     cast.service(op.lock)
@@ -247,9 +256,9 @@ impl Narrator<'_> {
         line.turn(note);
     }
 
+    /// Reports a successful release, unless it was so prompt that [`Self::on_release`] has done so.
     pub(in crate::story) fn on_release_ok(&mut self, entry: &Entry, op: &Op) {
-        let lifecycle = self.plot.lifecycle(op.op);
-        let took_ns = lifecycle.invoked_ns.map_or(0, |invoked_ns| entry.time_ns.saturating_sub(invoked_ns));
+        let took_ns = self.plot.lifecycle(op.op).elapsed_ns(entry.time_ns).unwrap_or(0);
         if took_ns >= AT_ONCE_NS && self.plot.cast.has_service(op.lock) {
             let text = format!("learns that its release of {} succeeded", self.plot.cast.lock_name(op.lock));
             self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold);
@@ -264,10 +273,9 @@ impl Narrator<'_> {
 
     /// Reports a renewal or release that failed because the client is not the owner.
     pub(in crate::story) fn on_not_owner(&mut self, entry: &Entry, op: &Op) {
-        let lifecycle = self.plot.lifecycle(op.op);
-        let was_prompt =
-            lifecycle.invoked_ns.is_some_and(|at_ns| entry.time_ns.saturating_sub(at_ns) < AT_ONCE_NS);
-        if op.f == F::Release && was_prompt {
+        let took_ns = self.plot.lifecycle(op.op).elapsed_ns(entry.time_ns);
+        if op.f == F::Release && took_ns.is_some_and(|took_ns| took_ns < AT_ONCE_NS) {
+            // The line for the invocation reports a prompt outcome.
             return;
         }
         let service = self.plot.cast.service(op.lock);
@@ -284,13 +292,13 @@ impl Narrator<'_> {
             return;
         }
         let text = format!("learns from {service} that {what}: it no longer holds the lock");
-        let note = self.first_sign(entry, op);
+        let note = self.first_sign_of_loss(entry, op);
         let line = self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold);
         line.turn(note);
     }
 
     /// Returns a note if this response is the client's first sign that it lost the lock.
-    fn first_sign(&self, entry: &Entry, op: &Op) -> Option<String> {
+    fn first_sign_of_loss(&self, entry: &Entry, op: &Op) -> Option<String> {
         let status = self.state.of(Some(op.hold?));
         let is_released = matches!(status.ended, Some((_, EndCause::Released)));
         // A client that has already sent its release learns of the loss from that response.
@@ -302,16 +310,20 @@ impl Narrator<'_> {
         if status.knew_before(entry) || is_released || is_past || was_done {
             return None;
         }
-        let (over_ns, sent_ns) = (status.over_for_ns(entry.time_ns), status.work.sent_ns);
-        let noun = self.plot.words().act;
-        let out_ns = sent_ns.map(|sent_ns| entry.time_ns.saturating_sub(sent_ns));
-        let out_ns = out_ns.filter(|&out_ns| over_ns.is_some_and(|over_ns| over_ns >= out_ns));
-        let late = out_ns.map(|out_ns| format!(", {} after it sent its {noun}", span(out_ns)));
-        let before =
-            self.plot.entries[..self.plot.entries.partition_point(|it| it.index < entry.index)].iter().rev();
-        let has_failed_renewal = before
-            .take_while(|it| status.ended.is_some_and(|(ended_ns, _)| it.time_ns >= ended_ns))
-            .any(|it| matches!(&it.event, Event::Fail(it) | Event::Info(it) if it.f == F::Renew && it.hold == op.hold));
+        // Mention the client's write only if it was sent after the tenure had ended.
+        let over_ns = status.over_for_ns(entry.time_ns);
+        let since_write_ns = status.work.sent_ns.map(|sent_ns| entry.time_ns.saturating_sub(sent_ns));
+        let late = since_write_ns
+            .filter(|&since_ns| over_ns.is_some_and(|over_ns| over_ns >= since_ns))
+            .map(|since_ns| format!(", {} after it sent its {}", span(since_ns), self.plot.words().act));
+        let is_since_end =
+            |earlier: &&Entry| status.ended.is_some_and(|(ended_ns, _)| earlier.time_ns >= ended_ns);
+        let is_failed_renewal = |earlier: &Entry| match &earlier.event {
+            Event::Fail(failed) | Event::Info(failed) => failed.f == F::Renew && failed.hold == op.hold,
+            _ => false,
+        };
+        let has_failed_renewal =
+            self.plot.entries_before(entry).iter().rev().take_while(is_since_end).any(is_failed_renewal);
         let sign = match status.work.is_warned {
             true => "only now does the writing task learn that the lock is lost",
             false if has_failed_renewal => "this confirms that it lost the lock",
@@ -332,19 +344,21 @@ impl Narrator<'_> {
         status.believes && status.ended.is_some() && has_checked && status.work.sent_ns.is_none()
     }
 
+    /// Reports an operation of any kind whose outcome the client does not know.
     pub(in crate::story) fn on_indeterminate(&mut self, entry: &Entry, op: &Op) {
-        let lifecycle = self.plot.lifecycle(op.op);
-        let waited_ns = lifecycle.invoked_ns.map_or(0, |invoked_ns| entry.time_ns.saturating_sub(invoked_ns));
+        let waited_ns = self.plot.lifecycle(op.op).elapsed_ns(entry.time_ns).unwrap_or(0);
         if op.f == F::Acquire {
             self.state.waiting.remove(&op.worker);
         }
         let noun = noun(op.f);
-        let silences = [NoReply::TimedOut, NoReply::Disconnected, NoReply::NotSent].map(NoReply::message);
+        // The errors that only say that no response came. Any other is the service's reason for not renewing.
+        let no_response_errors =
+            [NoReply::TimedOut, NoReply::Disconnected, NoReply::NotSent].map(NoReply::message);
         let text = match op.error.as_deref().map(plain).filter(|why| !why.is_empty()) {
             Some(why) if op.lock.is_some() && self.plot.cast.is_measured() => {
                 format!("gets an error from its library for its {noun}: {why}")
             }
-            Some(why) if op.f == F::Renew && !silences.contains(&why.as_str()) => {
+            Some(why) if op.f == F::Renew && !no_response_errors.contains(&why.as_str()) => {
                 format!("cannot renew its lease: {why}")
             }
             Some(why) if waited_ns < AT_ONCE_NS => format!("gets no response to its {noun}: {why}"),

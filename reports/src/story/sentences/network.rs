@@ -1,4 +1,4 @@
-//! Text for delayed messages and partitions.
+//! Describes network faults for a story: a message that is held back or delivered, and a partition or its healing.
 
 use fencepost_checker::history::{Entry, Event, Nemesis, NodeId, OpId};
 
@@ -16,7 +16,7 @@ impl Narrator<'_> {
         (from, to): (NodeId, NodeId),
         op: Option<OpId>,
     ) -> FaultText {
-        self.touch_message(from, op);
+        self.mark_message_affected(from, op);
         let arrival_ns = self.plot.arrival_ns(position, from, to, op);
         let when = match arrival_ns {
             Some(arrival_ns) => {
@@ -35,26 +35,27 @@ impl Narrator<'_> {
         (from, to): (NodeId, NodeId),
         op: Option<OpId>,
     ) -> FaultText {
-        // An operation can have sent many messages before this one.
-        let is_hold = |it: &&Entry| {
-            it.time_ns <= entry.time_ns && it.event == Event::Nemesis(Nemesis::HoldMessage { from, to, op })
-        };
-        let sent_ns = self.plot.entries.iter().rfind(is_hold).filter(|_| op.is_some()).map(|it| it.time_ns);
+        // An operation can have sent many messages before this one, so take the latest that was held.
+        let held = Event::Nemesis(Nemesis::HoldMessage { from, to, op });
+        let is_held = |earlier: &&Entry| earlier.time_ns <= entry.time_ns && earlier.event == held;
+        let sent_ns =
+            self.plot.entries.iter().rfind(is_held).filter(|_| op.is_some()).map(|sent| sent.time_ns);
         let after = sent_ns
             .map(|sent_ns| format!(", {} after it was sent", span(entry.time_ns.saturating_sub(sent_ns))));
         let text = format!("DELIVERS {}{}", self.message(from, to, op), after.unwrap_or_default());
         FaultText::ends("network".to_owned(), text)
     }
 
-    /// Describes all links that are cut or healed at one instant. Returns `None` for all but the first entry.
+    /// Describes all links that are cut or healed at one instant. Returns `None` for all but the first entry,
+    /// and if only links to idle nodes change.
     pub(super) fn on_link_change(&mut self, position: usize, fault: &Nemesis) -> Option<FaultText> {
         let is_cut = matches!(fault, Nemesis::Cut { .. });
         let links = self.plot.simultaneous_links(position, if is_cut { cut } else { healed });
         if let Nemesis::Cut { from, to } = *fault
             && self.plot.case.idle_target(fault).is_none()
         {
-            self.touch(from);
-            self.touch(to);
+            self.mark_affected(from);
+            self.mark_affected(to);
         }
         if links.iter().all(|&(from, to)| self.plot.case.idle_target(&Nemesis::Cut { from, to }).is_some()) {
             return None;
@@ -68,45 +69,44 @@ impl Narrator<'_> {
         })
     }
 
-    fn touch_message(&mut self, from: NodeId, op: Option<OpId>) {
+    /// Marks the grant under which a message was sent as affected or, if that is unknown, those of its sender.
+    fn mark_message_affected(&mut self, from: NodeId, op: Option<OpId>) {
         match op.and_then(|op| self.plot.lifecycle(op).op).and_then(|op| op.hold) {
             Some(hold) => {
-                self.touched.insert(hold);
+                self.affected.insert(hold);
             }
-            None => self.touch(from),
+            None => self.mark_affected(from),
         }
     }
 
     /// Names a message by its operation if known, otherwise by its endpoints.
     fn message(&self, from: NodeId, to: NodeId, op: Option<OpId>) -> String {
         let (sender, receiver) = (self.plot.cast.machine(from), self.plot.cast.machine(to));
-        let Some(lifecycle) = op.map(|op| self.plot.lifecycle(op)).and_then(|lifecycle| lifecycle.op) else {
+        let Some(invocation) = op.and_then(|op| self.plot.lifecycle(op).op) else {
             return format!("a message from {sender} to {receiver}");
         };
-        let debit = self.plot.debit(lifecycle.op).map(|debit| format!(" ({})", debits(&[debit])));
-        format!("{sender}'s {}{}", noun(lifecycle.f), debit.unwrap_or_default())
+        let debit = self.plot.debit(invocation.op).map(|debit| format!(" ({})", debits(&[debit])));
+        format!("{sender}'s {}{}", noun(invocation.f), debit.unwrap_or_default())
     }
 
-    /// `from client-1 to redis`, `between client-1 and redis`, `to or from client-1`.
+    /// Describes directed links as briefly as possible: `from client-1 to redis`, `between client-1 and redis`,
+    /// `to or from client-1`. `to_and_from` is the wording for a node that has lost or regained all its links.
     fn links(&self, links: &[(NodeId, NodeId)], to_and_from: &str) -> String {
         let name = |node| self.plot.cast.machine(node);
-        let is_isolated = |node: NodeId| links.iter().all(|&(from, to)| from == node || to == node);
-        let machines = self.plot.cast.header().nodes.len();
-        if let Some(&(from, to)) = links.first()
-            && links.len() > 2
-            && links.len() == 2 * machines.saturating_sub(1)
-            && let Some(node) = [from, to].into_iter().find(|&node| is_isolated(node))
+        let is_on_every_link = |node: NodeId| links.iter().all(|&(from, to)| from == node || to == node);
+        // More than two links that all share one node are described from that node.
+        if let [(from, to), _, _, ..] = *links
+            && let Some(hub) = [from, to].into_iter().find(|&node| is_on_every_link(node))
         {
-            return format!("{to_and_from} {}", name(node));
-        }
-        if let Some(&(from, to)) = links.first()
-            && links.len() > 2
-            && links.iter().all(|&(from, to)| links.contains(&(to, from)))
-            && let Some(node) = [from, to].into_iter().find(|&node| is_isolated(node))
-        {
-            let peers: Vec<String> =
-                links.iter().filter(|link| link.0 == node).map(|link| name(link.1)).collect();
-            return format!("between {} and each of {}", name(node), enumeration(&peers));
+            let other_nodes = self.plot.cast.header().nodes.len().saturating_sub(1);
+            if links.len() == 2 * other_nodes {
+                return format!("{to_and_from} {}", name(hub));
+            }
+            if links.iter().all(|&(from, to)| links.contains(&(to, from))) {
+                let peers: Vec<String> =
+                    links.iter().filter(|&&(from, _)| from == hub).map(|&(_, to)| name(to)).collect();
+                return format!("between {} and each of {}", name(hub), enumeration(&peers));
+            }
         }
         let mut ways: Vec<String> = links
             .iter()

@@ -1,4 +1,7 @@
-//! Lines for the lock service's grants, renewals and expiries.
+//! Writes a story's lines for the lock service: its grants, renewals, ends of tenures and changes of availability.
+//!
+//! A routine grant, renewal or release gets no line here, because the client's line covers it. The service appears
+//! where it acts on its own, or where its view and the client's differ.
 
 use fencepost_checker::history::{Authority, Block, By, End, EndCause, Entry, Event, Hold, NodeId, Tenure};
 use fencepost_models::internal::Note;
@@ -6,7 +9,7 @@ use fencepost_scenarios::verdict::{Blocker, Keeper, Lapse};
 
 use crate::story::Emphasis;
 use crate::story::narrator::{Action, Narrator, Repeat};
-use crate::story::plot::{AT_ONCE_NS, OpOutcome, Plot};
+use crate::story::plot::{AT_ONCE_NS, Plot};
 use crate::story::servers::Design;
 use crate::story::state::GrantState;
 use crate::story::wording::{instant, span, token};
@@ -14,27 +17,24 @@ use crate::story::wording::{instant, span, token};
 impl Narrator<'_> {
     /// Reports a delayed, double or restored grant. The client's line covers an ordinary one.
     pub(in crate::story) fn on_grant(&mut self, entry: &Entry, tenure: &Tenure) {
-        let before = self.state.owner_besides(tenure.lock, Some(tenure.hold));
+        let other_owner = self.state.owner_besides(tenure.lock, Some(tenure.hold));
         let lifecycle = tenure.by.op.map(|op| self.plot.lifecycle(op)).unwrap_or_default();
         let worker = lifecycle.op.map(|op| op.worker);
         self.state.set_authority(tenure.server, tenure.hold, true);
         let is_reissued = self.state.record_grant(tenure.hold, entry);
         self.state.record_expiry(entry.time_ns, tenure);
-        let acknowledged = lifecycle.outcome == Some(OpOutcome::Done)
-            && lifecycle
-                .completed_ns
-                .is_some_and(|completed_ns| completed_ns.saturating_sub(entry.time_ns) < AT_ONCE_NS);
+        let acknowledged = lifecycle.is_acknowledged_at(entry.time_ns);
         // The acquire completed earlier, so the service has reverted to an old state.
         let is_restored =
             is_reissued && lifecycle.completed_ns.is_some_and(|completed_ns| completed_ns < entry.time_ns);
-        if acknowledged && before.is_none() && !is_restored {
+        if acknowledged && other_owner.is_none() && !is_restored {
             return;
         }
         let whom =
             worker.map_or_else(|| "an unknown client".to_owned(), |worker| self.plot.cast.worker(worker));
         let number = tenure.token.map(|number| format!(" with {}", token(number))).unwrap_or_default();
         let wait = match self.blocker(tenure.hold) {
-            Some(it) if it.lapse == Lapse::Unclaimed => "; the client never learns of this grant",
+            Some(blocker) if blocker.lapse == Lapse::Unclaimed => "; the client never learns of this grant",
             _ if acknowledged => "",
             _ => "; the response is in flight",
         };
@@ -43,7 +43,7 @@ impl Narrator<'_> {
             true => format!("reverts to an old state in which {whom} holds {name}{number}"),
             false => format!("grants {name} to {whom}{number}{wait}"),
         };
-        let owner = before.map(|owner| self.owner_name(&self.state.of(Some(owner))));
+        let owner = other_owner.map(|owner| self.owner_name(&self.state.of(Some(owner))));
         let is_endless = tenure.ttl_ns.is_none() && self.plot.cast.is_lease(Some(tenure.lock));
         // A restored grant affects later holders, so show it whichever grants are in focus.
         let about = Some(tenure.hold).filter(|_| !is_restored);
@@ -62,13 +62,11 @@ impl Narrator<'_> {
         self.state.record_expiry(entry.time_ns, tenure);
         let lifecycle = tenure.by.op.map(|op| self.plot.lifecycle(op)).unwrap_or_default();
         let is_own = tenure.by.hold.is_none_or(|by| by == tenure.hold);
-        let acknowledged = lifecycle.outcome == Some(OpOutcome::Done)
-            && lifecycle
-                .completed_ns
-                .is_some_and(|completed_ns| completed_ns.saturating_sub(entry.time_ns) < AT_ONCE_NS);
+        let acknowledged = lifecycle.is_acknowledged_at(entry.time_ns);
+        // Renewals that keep an unused grant alive explain the outage, so they are shown even if routine.
         let is_unused = self
             .blocker(tenure.hold)
-            .is_some_and(|it| it.keeper == Keeper::Renewals && it.since_ns < entry.time_ns);
+            .is_some_and(|blocker| blocker.keeper == Keeper::Renewals && blocker.since_ns < entry.time_ns);
         if acknowledged && is_own && !is_unused {
             return;
         }
@@ -91,12 +89,13 @@ impl Narrator<'_> {
         }
     }
 
+    /// Reports the end of a tenure at one server, unless it is the holder's own prompt release or a re-entry.
     pub(in crate::story) fn on_end(&mut self, entry: &Entry, end: &End) {
         self.state.set_authority(end.server, end.hold, false);
         let status = self.state.of(Some(end.hold));
         let lifecycle = end.by.op.map(|op| self.plot.lifecycle(op)).unwrap_or_default();
         let is_own = end.by.hold == Some(end.hold);
-        let is_noted = |note| self.plot.notes().at(entry.time_ns, end.server) == Some(note);
+        let is_noted = |note| self.is_noted(entry, end, note);
         // A rollback is routine as a release, but not before the job has begun.
         let is_rolled_back =
             end.cause == EndCause::Released && self.plot.is_acquire(end.by.op) && is_noted(Note::Rollback);
@@ -110,11 +109,11 @@ impl Narrator<'_> {
         let requester = self.requester(end.by, end.hold);
         let requested_by =
             requester.as_ref().map(|requester| format!(" at {requester}'s request")).unwrap_or_default();
-        let owed_ns = status.work.expires_ns.and_then(|until| until.checked_sub(entry.time_ns));
+        // The eviction of a holder that no longer believes, such as a dead one, is not called early.
         let is_due = end.cause == EndCause::Evicted && status.is_known && !status.believes;
-        let early = owed_ns.filter(|&ns| ns > AT_ONCE_NS && !is_due);
-        let is_down = end.cause == EndCause::Expired && self.down.contains(&end.server);
-        let early = early.map(|ns| format!(", {} too early", span(ns))).unwrap_or_default();
+        let lease_left_ns = status.work.expires_ns.and_then(|until_ns| until_ns.checked_sub(entry.time_ns));
+        let early_ns = lease_left_ns.filter(|&ns| ns > AT_ONCE_NS && !is_due);
+        let early = early_ns.map(|ns| format!(", {} too early", span(ns))).unwrap_or_default();
         let queue = self.plot.cast.workers(&self.state.queue());
         let waiting = match self.state.queue().len() {
             0 => String::new(),
@@ -125,7 +124,7 @@ impl Narrator<'_> {
             EndCause::Expired if status.lock.is_some() && status.ended.is_none() => {
                 format!("expires its copy of {whose}'s grant, but another server still has it")
             }
-            EndCause::Expired if is_down => {
+            EndCause::Expired if self.down.contains(&end.server) => {
                 format!(
                     "is still down when {whose}'s {} runs out{waiting}",
                     self.plot.cast.term(Some(end.lock))
@@ -159,30 +158,13 @@ impl Narrator<'_> {
                 format!("is flushed, which deletes {whose}'s lock{early}")
             }
             EndCause::Evicted => format!("evicts {whose}'s lock{early}"),
-            EndCause::Forgotten if status.ended.is_none() && is_noted(Note::SlotMove) => {
-                format!("moves {whose}'s lock to the shard to which its slot migrates")
-            }
-            EndCause::Forgotten if is_noted(Note::SlotMove) => {
-                format!("loses {whose}'s lock in the migration of its slot")
-            }
-            EndCause::Forgotten if is_noted(Note::InterruptedSlotMove) => format!(
-                "has received {whose}'s lock, but the new primary knows nothing of the migration, and redirects no \
-                 request here"
-            ),
-            EndCause::Forgotten if is_noted(Note::AbandonedSlotMove) => format!(
-                "keeps {whose}'s lock, but the migration is abandoned: requests go to the slot's old owner, \
-                 which no longer has that key"
-            ),
-            EndCause::Forgotten if status.lock.is_some() && status.ended.is_none() => {
-                format!("no longer serves the lock, but another server knows that {whose} holds it")
-            }
-            EndCause::Forgotten => self.lost_grant(entry, end, &whose),
+            EndCause::Forgotten => self.forgotten_grant(entry, end, &status, &whose),
             EndCause::Clock => {
                 format!("the clock jump expires {whose}'s lease{early}: the lock is free{waiting}")
             }
         };
         let note = self.unnoticed(&status, &whose, entry.time_ns).filter(|_| status.ended.is_some());
-        let is_odd = !matches!(end.cause, EndCause::Expired | EndCause::Released);
+        let is_unusual = !matches!(end.cause, EndCause::Expired | EndCause::Released);
         // A lease that ends on time, and yet before its holder expects, began earlier than the holder assumes.
         let is_shorter_than_believed = end.cause == EndCause::Expired
             && early.is_empty()
@@ -193,10 +175,42 @@ impl Narrator<'_> {
                 .deadline_ns
                 .is_some_and(|until_ns| until_ns > entry.time_ns.saturating_add(AT_ONCE_NS));
         let line = self.push_line(entry, self.plot.cast.machine(end.server), text).about(Some(end.hold));
-        if is_odd {
+        if is_unusual {
             line.emphasis(Emphasis::Turn);
         }
         if is_shorter_than_believed { line.key_turn(note) } else { line.turn(note) }
+    }
+
+    /// Returns `true` if the server's model recorded `note` at this end, as a cause that a history cannot hold.
+    ///
+    /// The first call costs a simulation, so it comes last in a condition.
+    fn is_noted(&self, entry: &Entry, end: &End, note: Note) -> bool {
+        self.plot.notes().at(entry.time_ns, end.server) == Some(note)
+    }
+
+    /// Describes a grant that a server no longer has or serves: because the key's Redis Cluster slot migrates, another
+    /// server takes over, or the grant is lost.
+    fn forgotten_grant(&self, entry: &Entry, end: &End, status: &GrantState, whose: &str) -> String {
+        let is_noted = |note| self.is_noted(entry, end, note);
+        if status.ended.is_none() && is_noted(Note::SlotMove) {
+            format!("moves {whose}'s lock to the shard to which its slot migrates")
+        } else if is_noted(Note::SlotMove) {
+            format!("loses {whose}'s lock in the migration of its slot")
+        } else if is_noted(Note::InterruptedSlotMove) {
+            format!(
+                "has received {whose}'s lock, but the new primary knows nothing of the migration, and redirects no \
+                 request here"
+            )
+        } else if is_noted(Note::AbandonedSlotMove) {
+            format!(
+                "keeps {whose}'s lock, but the migration is abandoned: requests go to the slot's old owner, \
+                 which no longer has that key"
+            )
+        } else if status.lock.is_some() && status.ended.is_none() {
+            format!("no longer serves the lock, but another server knows that {whose} holds it")
+        } else {
+            self.lost_grant(entry, end, whose)
+        }
     }
 
     /// Describes a grant that was lost in a crash or failover.
@@ -209,14 +223,19 @@ impl Narrator<'_> {
             return format!("loses {whose}'s grant: {why}");
         }
         // With consensus, the history ends a lost grant at the new leader.
-        let is_handover = |it: &Entry| matches!(&it.event, Event::Authority(it) if (it.server, it.hold, it.acknowledges) == (end.server, end.hold, true));
-        let earlier = &self.plot.entries[..self.plot.entries.partition_point(|it| it.index < entry.index)];
+        let is_handover = |earlier: &Entry| match &earlier.event {
+            Event::Authority(authority) => {
+                authority.acknowledges && authority.server == end.server && authority.hold == end.hold
+            }
+            _ => false,
+        };
+        let latest_first = self.plot.entries_before(entry).iter().rev();
         let has_taken_over =
-            earlier.iter().rev().take_while(|it| it.time_ns == entry.time_ns).any(is_handover);
+            latest_first.take_while(|earlier| earlier.time_ns == entry.time_ns).any(is_handover);
         if has_taken_over || self.plot.design() == Some(Design::Consensus) {
             return format!("now leads, and does not know that {whose} holds the lock");
         }
-        let successor = self.plot.replaces(end.server, end.lock, entry);
+        let successor = self.plot.replacement(end.server, end.lock, entry);
         let successor =
             successor.map_or_else(|| "another server".to_owned(), |successor| cast.machine(successor));
         format!("is replaced by {successor}, which does not know that {whose} holds the lock")
@@ -268,6 +287,7 @@ impl Narrator<'_> {
             .emphasis(Emphasis::Turn);
     }
 
+    /// Reports that the service stops or resumes granting the lock, because of an outage or a lock-delay.
     pub(in crate::story) fn on_block(&mut self, entry: &Entry, block: &Block) {
         // A new leader ends the outage that began under its predecessor.
         let is_shared = self.plot.design() == Some(Design::Consensus);
@@ -275,7 +295,8 @@ impl Narrator<'_> {
         let begins_delay = self.plot.begins_delay_at(block.lock, entry.time_ns);
         let before =
             if block.blocked { self.blocked.insert(key, begins_delay) } else { self.blocked.remove(&key) };
-        if block.blocked == before.is_some() {
+        let was_blocked = before.is_some();
+        if block.blocked == was_blocked {
             return;
         }
         let has_delay = before.unwrap_or(begins_delay);
@@ -297,7 +318,9 @@ impl Narrator<'_> {
             (true, false) if self.plot.design() == Some(Design::Independent) => {
                 "becomes unavailable: no client can reach a majority of its servers"
             }
-            (false, false) if self.plot.servers.as_ref().is_some_and(|it| it.lacks_leader(entry.time_ns)) => {
+            (false, false)
+                if self.plot.servers.as_ref().is_some_and(|servers| servers.lacks_leader(entry.time_ns)) =>
+            {
                 "can be granted again once the servers have elected a leader"
             }
             (true, false) if is_one_of_several => "becomes unavailable: no server can grant it",
@@ -334,15 +357,14 @@ impl Narrator<'_> {
 
     /// Returns the explanation of the run's long outage, if this grant caused it.
     fn blocker(&self, hold: Hold) -> Option<Blocker> {
-        self.plot.stall.as_ref()?.blocker.filter(|it| it.hold == hold)
+        self.plot.stall.as_ref()?.blocker.filter(|blocker| blocker.hold == hold)
     }
 
     /// Returns `true` if an end only passes the lock to the same client's next grant, as in a re-entrant session.
     fn is_reentered(&self, end: &Entry, status: &GrantState) -> bool {
-        let next = self.plot.case.entries.get(end.index as usize + 1).filter(|it| it.time_ns == end.time_ns);
-        next.is_some_and(
-            |it| matches!(&it.event, Event::Grant(it) if self.plot.worker_of(it.hold) == status.worker),
-        )
+        let Some(next) = self.plot.case.entries.get(end.index as usize + 1) else { return false };
+        let Event::Grant(tenure) = &next.event else { return false };
+        next.time_ns == end.time_ns && self.plot.worker_of(tenure.hold) == status.worker
     }
 
     pub(in crate::story) fn owner_name(&self, status: &GrantState) -> String {

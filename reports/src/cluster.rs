@@ -15,25 +15,28 @@ use fencepost_models::recording::inspection::Sample;
 use serde::{Serialize, Serializer};
 
 pub(crate) use messages::Message;
-use states::Change;
+use states::StateChange;
 
-/// The largest numbers of messages and changes of state in one window.
+/// The maximum number of messages in one window. The others are only counted.
 const MESSAGES_MAX: usize = 1_500;
+/// The maximum number of changes of state in one window. Later ones are cut off.
 const CHANGES_MAX: usize = 4_000;
 
-/// The length of the longest history that is simulated again to observe it.
+/// The maximum number of entries in a history whose run is simulated again to observe it.
 const OBSERVED_MAX: usize = 50_000;
 
+/// The [`Node::kind`] of a lock server.
 const SERVER: &str = "server";
 
 /// The observations of one run.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     nodes: Vec<Node>,
-    changes: Vec<Change>,
+    changes: Vec<StateChange>,
     cuts: Vec<Cut>,
-    /// The messages in send order, and the number of later ones that were not logged.
+    /// The messages in send order.
     pub(crate) messages: Vec<Message>,
+    /// The number of later messages that were not logged.
     unlogged: u64,
     /// The reports of the servers, in chronological order.
     pub(crate) samples: Vec<Sample>,
@@ -42,6 +45,7 @@ pub struct Cluster {
 #[derive(Clone, Debug, Serialize)]
 struct Node {
     name: String,
+    /// `client`, `resource`, `proxy`, `monitor` or `server`.
     kind: &'static str,
 }
 
@@ -65,12 +69,14 @@ impl Serialize for Time {
     }
 }
 
+/// The JSON form of part of a run.
 #[derive(Serialize)]
 struct Window<'a> {
     nodes: &'a [Node],
-    states: Vec<Change>,
+    states: Vec<StateChange>,
     messages: Vec<&'a Message>,
     cuts: Vec<&'a Cut>,
+    /// The number of messages that are missing from `messages`.
     omitted: u64,
     /// The time from which states are missing, because the window has too many.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -111,11 +117,12 @@ impl Cluster {
     /// Returns a window as JSON: the state of every node at `from_ns`, then the changes, messages and partitions up to
     /// `to_ns`. Its times are in microseconds. It is safe to embed in a `script` element.
     pub fn to_json(&self, from_ns: u64, to_ns: u64) -> String {
-        let (before, later) = self.changes.split_at(self.changes.partition_point(|it| it.at.0 <= from_ns));
-        let within = &later[..later.partition_point(|it| it.at.0 <= to_ns)];
+        let (before, later) =
+            self.changes.split_at(self.changes.partition_point(|change| change.at.0 <= from_ns));
+        let within = &later[..later.partition_point(|change| change.at.0 <= to_ns)];
         let initial =
-            (0..self.nodes.len() as u32).filter_map(|node| before.iter().rfind(|it| it.node == node));
-        let initial = initial.map(|change| Change { at: Time(from_ns), ..change.clone() });
+            (0..self.nodes.len() as u32).filter_map(|node| before.iter().rfind(|change| change.node == node));
+        let initial = initial.map(|change| StateChange { at: Time(from_ns), ..change.clone() });
         let (messages, omitted) = self.messages_within(from_ns, to_ns);
         let is_cut = |cut: &&Cut| cut.from.0 <= to_ns && cut.to.is_none_or(|to| to.0 >= from_ns);
         let window = Window {
@@ -131,35 +138,45 @@ impl Cluster {
 
     /// Returns the messages to show, and the number of others. Heartbeats are thinned out evenly before any other goes.
     fn messages_within(&self, from_ns: u64, to_ns: u64) -> (Vec<&Message>, u64) {
-        let sent = self.messages.partition_point(|it| it.sent.0 <= to_ns);
-        let within = || self.messages[..sent].iter().filter(|it| it.arrived.unwrap_or(it.sent).0 >= from_ns);
-        let (total, heartbeats) = (within().count(), within().filter(|it| it.heartbeat).count());
+        let sent = self.messages.partition_point(|message| message.sent.0 <= to_ns);
+        let within = || {
+            self.messages[..sent]
+                .iter()
+                .filter(|message| message.arrived.unwrap_or(message.sent).0 >= from_ns)
+        };
+        let (total, heartbeats) = (within().count(), within().filter(|message| message.heartbeat).count());
         let room = MESSAGES_MAX.saturating_sub(total - heartbeats);
+        // Keeping a heartbeat whenever `seen * room / heartbeats` grows spreads `room` of them evenly.
         let mut seen = 0;
         let is_kept = |message: &&Message| {
             seen += usize::from(message.heartbeat);
             !message.heartbeat || seen * room / heartbeats > (seen - 1) * room / heartbeats
         };
         let kept: Vec<_> = within().filter(is_kept).take(MESSAGES_MAX).collect();
+        // The unlogged messages follow the last logged one, so they count only for a window that reaches it.
         let unlogged = if sent == self.messages.len() { self.unlogged } else { 0 };
         let omitted = (total - kept.len()) as u64 + unlogged;
         (kept, omitted)
     }
 }
 
+/// Classifies the nodes of a run.
 fn nodes(header: &Header) -> Vec<Node> {
+    /// Returns the name up to its first hyphen: `redis` for `redis-1`.
     fn stem(name: &str) -> &str {
         name.split('-').next().unwrap_or(name)
     }
-    // A built-in family lists its lock servers first, and any other node supports them.
-    let firsts = || LOCKS.iter().filter_map(|lock| lock.family.aims.nodes.first()).map(|it| stem(it.name));
-    let servers = header.nodes.iter().map(|name| stem(name)).find(|name| firsts().any(|it| it == *name));
+    // A built-in family lists its lock servers first. Any other server, such as a Sentinel, only monitors them.
+    let is_lock_server = |name: &str| {
+        LOCKS.iter().filter_map(|lock| lock.family.aims.nodes.first()).any(|first| stem(first.name) == name)
+    };
+    let server_stem = header.nodes.iter().map(|name| stem(name)).find(|name| is_lock_server(name));
     let node = |(name, role): (&String, NodeRole)| {
         let kind = match role {
             NodeRole::Client => "client",
             NodeRole::Ledger | NodeRole::Downstream => "resource",
             NodeRole::Pooler => "proxy",
-            NodeRole::Server if servers.is_some_and(|it| it != stem(name)) => "monitor",
+            NodeRole::Server if server_stem.is_some_and(|server| server != stem(name)) => "monitor",
             NodeRole::Server => SERVER,
         };
         Node { name: name.clone(), kind }
@@ -167,6 +184,7 @@ fn nodes(header: &Header) -> Vec<Node> {
     header.nodes.iter().zip(NodeRole::all(header)).map(node).collect()
 }
 
+/// Pairs each cut of a link with its healing.
 fn cuts(entries: &[Entry]) -> Vec<Cut> {
     let mut cuts = Vec::new();
     for entry in entries {
@@ -175,7 +193,8 @@ fn cuts(entries: &[Entry]) -> Vec<Cut> {
                 cuts.push(Cut { a: from.0, b: to.0, from: Time(entry.time_ns), to: None });
             }
             Event::Nemesis(Nemesis::Heal { from, to }) => {
-                if let Some(cut) = cuts.iter_mut().rfind(|it| (it.a, it.b, it.to) == (from.0, to.0, None)) {
+                if let Some(cut) = cuts.iter_mut().rfind(|cut| (cut.a, cut.b, cut.to) == (from.0, to.0, None))
+                {
                     cut.to = Some(Time(entry.time_ns));
                 }
             }

@@ -1,4 +1,7 @@
-//! Timeline data: each node's ownership, belief, faults and writes within a time window.
+//! Extracts the data of a timeline from a history: each node's ownership, belief, faults and writes within a window.
+//!
+//! A [`Scene`] has one [`Lane`] for each node that is worth showing, with every interval clipped to the window. It is
+//! independent of the format in which it is drawn.
 
 mod details;
 mod recorded;
@@ -33,8 +36,9 @@ pub(crate) struct Span {
 pub(crate) struct Lane {
     pub(crate) name: String,
     pub(crate) kind: Kind,
-    /// The intervals in which it believed that it held the lock. `owned` has its tenures, with their tokens.
+    /// The intervals in which it believed that it held the lock.
     pub(crate) believed: Vec<Span>,
+    /// The intervals in which it owned the lock according to the service, each with its token.
     pub(crate) owned: Vec<(Span, Option<u64>)>,
     /// The intervals in which it was paused, down or partitioned.
     pub(crate) impairments: Vec<(Span, Impairment)>,
@@ -57,6 +61,7 @@ pub(crate) enum Kind {
     Resource,
 }
 
+/// The way in which a fault disables a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Impairment {
     Paused,
@@ -68,6 +73,7 @@ pub(crate) enum Impairment {
 #[derive(Clone, Debug)]
 pub(crate) struct Write {
     pub(crate) sent_ns: u64,
+    /// The time at which the resource handled it.
     pub(crate) at_ns: u64,
     /// The name of the sender's lane.
     pub(crate) by: String,
@@ -101,26 +107,13 @@ impl Scene {
         to_ns: u64,
     ) -> Scene {
         let chronicle = Chronicle::of(header, entries);
+        // Clips an interval, whose end is `None` if it is still open, to the window.
         let within = |begins_ns: u64, ends_ns: Option<u64>| {
             let span = Span { from_ns: begins_ns.max(from_ns), to_ns: ends_ns.unwrap_or(to_ns).min(to_ns) };
             (span.from_ns < span.to_ns).then_some(span)
         };
         let mut lanes: Vec<Lane> = header.nodes.iter().map(|name| Lane::new(name)).collect();
-        for grant in &chronicle.grants {
-            for believed in &grant.believed {
-                let node = header.workers[believed.worker.0 as usize].node;
-                let span = within(believed.from.time_ns, believed.to.map(|(at, _)| at.time_ns));
-                lanes[node.0 as usize].believed.extend(span);
-            }
-            if let Some(worker) = grant.worker {
-                let node = header.workers[worker.0 as usize].node;
-                let next = grant.owned.iter().skip(1).map(|owned| owned.from.index).chain([u64::MAX]);
-                for (owned, next) in grant.owned.iter().zip(next) {
-                    let span = within(owned.from.time_ns, owned.to.map(|(at, _)| at.time_ns));
-                    lanes[node.0 as usize].owned.extend(span.map(|span| (span, grant.token_before(next))));
-                }
-            }
-        }
+        add_grants(&mut lanes, header, &chronicle, within);
         add_faults(&mut lanes, entries, within);
         add_writes(&mut lanes, header, entries, &chronicle, from_ns..to_ns);
         for (node, lane) in (0..).zip(&mut lanes) {
@@ -132,11 +125,12 @@ impl Scene {
                 _ => Kind::Server,
             };
         }
-        // The lock's servers hold such a resource, so a fault of the node that bears its name has no effect.
-        for lane in lanes
-            .iter_mut()
-            .filter(|lane| header.resources.iter().any(|it| it.with_lock && it.name == lane.name))
-        {
+        // A resource that is stored with the lock lives on the lock's servers, so a fault of the node that bears its
+        // name has no effect.
+        let is_stored_with_lock = |lane: &Lane| {
+            header.resources.iter().any(|resource| resource.with_lock && resource.name == lane.name)
+        };
+        for lane in lanes.iter_mut().filter(|lane| is_stored_with_lock(lane)) {
             lane.impairments.clear();
             lane.steps.clear();
         }
@@ -146,7 +140,11 @@ impl Scene {
         };
         lanes.retain(|lane| lane.kind != Kind::Server || !has_no_own_fault(lane) || !lane.steps.is_empty());
         lanes.sort_by_key(|lane| lane.kind);
-        let overlaps = analysis.windows.iter().filter_map(|it| within(it.from_ns, Some(it.to_ns))).collect();
+        let overlaps = analysis
+            .windows
+            .iter()
+            .filter_map(|overlap| within(overlap.from_ns, Some(overlap.to_ns)))
+            .collect();
         Scene { from_ns, to_ns, lanes, overlaps, outage: None, has_owners: true }
     }
 }
@@ -176,7 +174,7 @@ fn window(
     });
     let ends = grants
         .iter()
-        .flat_map(|grant| grant.believed.iter().filter_map(|it| it.to).map(|(at, _)| at.time_ns));
+        .flat_map(|grant| grant.believed.iter().filter_map(|belief| belief.to).map(|(at, _)| at.time_ns));
     // Without two grants to bound the window, include every step of the story.
     let step_times: Vec<u64> = if grants.len() < 2 { step_times.collect() } else { Vec::new() };
     let from_ns =
@@ -185,55 +183,83 @@ fn window(
     with_margin(from_ns, to_ns)
 }
 
-/// Pads a window, even past the end of the run, so that events at its edges stay visible.
+/// Pads a window, even past the end of the run, so that events at its edges stay visible. Each side gains a twelfth of
+/// its length, and at least 1 ms.
 pub(crate) fn with_margin(from_ns: u64, to_ns: u64) -> (u64, u64) {
     let margin_ns = ((to_ns - from_ns) / 12).max(1_000_000);
     (from_ns.saturating_sub(margin_ns), to_ns + margin_ns)
 }
 
-/// The node and kind of a fault that starts or ends.
-type Change = Option<(NodeId, Impairment)>;
-
-fn add_faults(lanes: &mut [Lane], entries: &[Entry], within: impl Fn(u64, Option<u64>) -> Option<Span>) {
-    let mut open: Vec<(NodeId, Impairment, u64)> = Vec::new();
-    let mut all: Vec<(NodeId, Impairment, u64, Option<u64>)> = Vec::new();
-    for entry in entries {
-        let Event::Nemesis(nemesis) = &entry.event else { continue };
-        let (begins, ends): (Change, Change) = match nemesis {
-            Nemesis::Stop { node, .. } | Nemesis::Busy { node } => (Some((*node, Impairment::Paused)), None),
-            Nemesis::Resume { node } | Nemesis::Yield { node } => (None, Some((*node, Impairment::Paused))),
-            Nemesis::Kill { node } | Nemesis::PowerOff { node } | Nemesis::Exit { node } => {
-                (Some((*node, Impairment::Down)), None)
-            }
-            Nemesis::Restart { node } => (None, Some((*node, Impairment::Down))),
-            Nemesis::Cut { from, .. } => (Some((*from, Impairment::Partitioned)), None),
-            Nemesis::Heal { from, .. } => (None, Some((*from, Impairment::Partitioned))),
-            Nemesis::ClockStep { node, by_ns } => {
-                if within(entry.time_ns, Some(entry.time_ns + 1)).is_some() {
-                    lanes[node.0 as usize].steps.push((entry.time_ns, *by_ns));
-                }
-                (None, None)
-            }
-            _ => (None, None),
-        };
-        if let Some((node, impairment)) = begins
-            && !open.iter().any(|it| (it.0, it.1) == (node, impairment))
-        {
-            open.push((node, impairment, entry.time_ns));
+/// Adds each client's beliefs and tenures to its lane. `within` clips an interval to the window.
+fn add_grants(
+    lanes: &mut [Lane],
+    header: &Header,
+    chronicle: &Chronicle,
+    within: impl Fn(u64, Option<u64>) -> Option<Span>,
+) {
+    for grant in &chronicle.grants {
+        for believed in &grant.believed {
+            let node = header.workers[believed.worker.0 as usize].node;
+            let span = within(believed.from.time_ns, believed.to.map(|(at, _)| at.time_ns));
+            lanes[node.0 as usize].believed.extend(span);
         }
-        if let Some((node, impairment)) = ends
-            && let Some(index) = open.iter().position(|it| (it.0, it.1) == (node, impairment))
-        {
-            let (_, _, since_ns) = open.remove(index);
-            all.push((node, impairment, since_ns, Some(entry.time_ns)));
+        let Some(worker) = grant.worker else { continue };
+        let node = header.workers[worker.0 as usize].node;
+        // A grant can be issued again, so each tenure shows the last token before the next one begins.
+        let next_starts = grant.owned.iter().skip(1).map(|owned| owned.from.index).chain([u64::MAX]);
+        for (owned, next_start) in grant.owned.iter().zip(next_starts) {
+            let span = within(owned.from.time_ns, owned.to.map(|(at, _)| at.time_ns));
+            lanes[node.0 as usize].owned.extend(span.map(|span| (span, grant.token_before(next_start))));
         }
-    }
-    all.extend(open.into_iter().map(|(node, impairment, since_ns)| (node, impairment, since_ns, None)));
-    for (node, impairment, since_ns, until_ns) in all {
-        lanes[node.0 as usize].impairments.extend(within(since_ns, until_ns).map(|span| (span, impairment)));
     }
 }
 
+/// The start or end of an impairment.
+enum Edge {
+    Begins,
+    Ends,
+}
+
+/// Adds each node's impairments and clock steps to its lane. `within` clips an interval to the window.
+fn add_faults(lanes: &mut [Lane], entries: &[Entry], within: impl Fn(u64, Option<u64>) -> Option<Span>) {
+    // The impairments that have not ended, each with its start time.
+    let mut open: Vec<((NodeId, Impairment), u64)> = Vec::new();
+    for entry in entries {
+        let Event::Nemesis(nemesis) = &entry.event else { continue };
+        let (node, impairment, edge) = match *nemesis {
+            Nemesis::Stop { node, .. } | Nemesis::Busy { node } => (node, Impairment::Paused, Edge::Begins),
+            Nemesis::Resume { node } | Nemesis::Yield { node } => (node, Impairment::Paused, Edge::Ends),
+            Nemesis::Kill { node } | Nemesis::PowerOff { node } | Nemesis::Exit { node } => {
+                (node, Impairment::Down, Edge::Begins)
+            }
+            Nemesis::Restart { node } => (node, Impairment::Down, Edge::Ends),
+            Nemesis::Cut { from, .. } => (from, Impairment::Partitioned, Edge::Begins),
+            Nemesis::Heal { from, .. } => (from, Impairment::Partitioned, Edge::Ends),
+            Nemesis::ClockStep { node, by_ns } => {
+                if within(entry.time_ns, Some(entry.time_ns + 1)).is_some() {
+                    lanes[node.0 as usize].steps.push((entry.time_ns, by_ns));
+                }
+                continue;
+            }
+            _ => continue,
+        };
+        match (edge, open.iter().position(|(key, _)| *key == (node, impairment))) {
+            (Edge::Begins, None) => open.push(((node, impairment), entry.time_ns)),
+            (Edge::Ends, Some(index)) => {
+                let (_, since_ns) = open.remove(index);
+                let span = within(since_ns, Some(entry.time_ns));
+                lanes[node.0 as usize].impairments.extend(span.map(|span| (span, impairment)));
+            }
+            // A partition cuts and heals several links of one node. Only the first of each counts.
+            (Edge::Begins, Some(_)) | (Edge::Ends, None) => {}
+        }
+    }
+    for ((node, impairment), since_ns) in open {
+        lanes[node.0 as usize].impairments.extend(within(since_ns, None).map(|span| (span, impairment)));
+    }
+}
+
+/// Adds to each resource's lane the writes that it accepted, and the requests that it rejected, at a time in `shown`.
 fn add_writes(
     lanes: &mut [Lane],
     header: &Header,
@@ -242,7 +268,7 @@ fn add_writes(
     shown: std::ops::Range<u64>,
 ) {
     let sent = |op, before: usize| {
-        let is_match = |entry: &&Entry| matches!(&entry.event, Event::Invoke(it) if it.op == op);
+        let is_match = |entry: &&Entry| matches!(&entry.event, Event::Invoke(invoked) if invoked.op == op);
         entries[..before].iter().rfind(is_match).map(|entry| entry.time_ns)
     };
     for (position, entry) in entries.iter().enumerate().filter(|(_, entry)| shown.contains(&entry.time_ns)) {
@@ -258,7 +284,8 @@ fn add_writes(
         let name = &header.resources[resource.0 as usize].name;
         let Some(lane) = lanes.iter_mut().find(|lane| lane.name == *name) else { continue };
         let booking = chronicle.bookings.get(&entry.index);
-        let does_harm = booking.is_some_and(|it| !it.gone.is_empty() || it.settled_by.is_some());
+        let does_harm =
+            booking.is_some_and(|booking| !booking.gone.is_empty() || booking.settled_by.is_some());
         let sent_ns = sent(op, position).unwrap_or(entry.time_ns).max(shown.start);
         let by = header.nodes[header.workers[by.0 as usize].node.0 as usize].clone();
         lane.writes.push(Write { sent_ns, at_ns: entry.time_ns, by, token, refused, does_harm });

@@ -1,4 +1,8 @@
-//! Labels messages, and separates the ones that matter from heartbeats and polls.
+//! Labels the messages of a run for the cluster view, and separates the ones that matter from heartbeats and polls.
+//!
+//! The simulator's log does not link a reply to its request. This module pairs them by connection and order. A message
+//! that its model did not label is named after its operation in the history (`acquire`), or that operation's outcome
+//! (`granted`).
 
 use std::collections::BTreeMap;
 
@@ -37,9 +41,11 @@ struct Operation {
 struct Attempt {
     request: usize,
     reply: Option<usize>,
+    /// Whether the same acquire has already sent a request to this server.
     is_retry: bool,
 }
 
+/// Returns a labelled message for each logged one, in the same order.
 pub(super) fn describe(entries: &[Entry], observed: &Observations) -> Vec<Message> {
     let (operations, logged) = (operations(entries), &observed.messages);
     let operation = |message: &LoggedMessage| operations.get(&message.operation?).copied();
@@ -52,16 +58,20 @@ pub(super) fn describe(entries: &[Entry], observed: &Observations) -> Vec<Messag
         let (from, to) = (message.from.0, message.to.0);
         let is_reply = message.operation.is_none() && matches!(message.label, None | Some(Label::Reply(_)));
         let requests = open.get_mut(&(message.connection, to, from));
-        let request = requests.filter(|_| is_reply).and_then(|it| take_request(it, logged, message));
+        let request =
+            requests.filter(|_| is_reply).and_then(|requests| take_request(requests, logged, message));
+        // A reply to a heartbeat is a heartbeat too.
         let (label, heartbeat) = match (message.label, request) {
             (Some(Label::Named(label)), _) => (label, false),
             (Some(Label::Heartbeat(label)), _) => (label, true),
-            (Some(Label::Reply(label)), _) => (label, request.is_none_or(|it| messages[it].heartbeat)),
+            (Some(Label::Reply(label)), _) => {
+                (label, request.is_none_or(|request| messages[request].heartbeat))
+            }
             (_, Some(request)) => {
                 (outcome(operation(&logged[request]), message), messages[request].heartbeat)
             }
             _ => match operation(message) {
-                Some(it) => (name(it.f), false),
+                Some(operation) => (name(operation.f), false),
                 // The history has no operations for a session's own traffic.
                 None if message.operation.is_some() => ("keepalive", true),
                 None => ("message", false),
@@ -70,15 +80,18 @@ pub(super) fn describe(entries: &[Entry], observed: &Observations) -> Vec<Messag
         let (sent, arrived) = (Time(message.sent_ns), message.arrived_ns.map(Time));
         messages.push(Message { from, to, sent, arrived, label, heartbeat });
         if let Some(request) = request {
-            let attempt = attempts.get_mut(&(logged[request].operation, from));
-            attempt.into_iter().filter(|it| it.request == request).for_each(|it| it.reply = Some(index));
+            if let Some(attempt) = attempts.get_mut(&(logged[request].operation, from))
+                && attempt.request == request
+            {
+                attempt.reply = Some(index);
+            }
         } else if arrived.is_some() && !matches!(message.label, Some(Label::Reply(_))) {
             // Replies on a connection come in order, so only there must a heartbeat keep its place.
             if !heartbeat || message.label.is_none() || message.connection.is_some() {
                 open.entry((message.connection, from, to)).or_default().push(index);
             }
         }
-        if operation(message).is_some_and(|it| it.f == F::Acquire) {
+        if operation(message).is_some_and(|operation| operation.f == F::Acquire) {
             let earlier = attempts.get(&(message.operation, to)).copied();
             let attempt = Attempt { request: index, reply: None, is_retry: earlier.is_some() };
             attempts.insert((message.operation, to), attempt);
@@ -95,16 +108,20 @@ pub(super) fn describe(entries: &[Entry], observed: &Observations) -> Vec<Messag
 
 /// Removes the request that `reply` answers: the oldest that has arrived. A labelled reply acknowledges all of these.
 fn take_request(open: &mut Vec<usize>, logged: &[LoggedMessage], reply: &LoggedMessage) -> Option<usize> {
-    let arrived = open.iter().take_while(|it| logged[**it].arrived_ns <= Some(reply.sent_ns)).count();
-    open.drain(..if reply.label.is_some() { arrived } else { arrived.min(1) }).next()
+    let arrived =
+        open.iter().take_while(|&&request| logged[request].arrived_ns <= Some(reply.sent_ns)).count();
+    let answered = if reply.label.is_some() { arrived } else { arrived.min(1) };
+    open.drain(..answered).next()
 }
 
 /// Returns `true` if the server's state changed between a request and its reply.
 fn has_changed(observed: &Observations, request: &LoggedMessage, reply: &LoggedMessage) -> bool {
-    let later = &observed.samples[observed.samples.partition_point(|it| it.time_ns <= request.sent_ns)..];
-    later.iter().take_while(|it| it.time_ns <= reply.sent_ns).any(|it| it.node == request.to)
+    let later =
+        &observed.samples[observed.samples.partition_point(|sample| sample.time_ns <= request.sent_ns)..];
+    later.iter().take_while(|sample| sample.time_ns <= reply.sent_ns).any(|sample| sample.node == request.to)
 }
 
+/// Returns the history's operations by ID. A completion replaces the invocation that was inserted before it.
 fn operations(entries: &[Entry]) -> BTreeMap<u64, Operation> {
     let operation = |entry: &Entry| {
         let (op, end) = match &entry.event {
@@ -122,11 +139,12 @@ fn operations(entries: &[Entry]) -> BTreeMap<u64, Operation> {
 
 /// Labels a reply with the outcome of its operation, if its arrival completed that.
 fn outcome(operation: Option<Operation>, reply: &LoggedMessage) -> &'static str {
-    match operation.and_then(|it| Some((it.f, it.end.filter(|end| Some(end.0) == reply.arrived_ns)?.1))) {
-        Some((F::Acquire, true)) => "granted",
-        Some((_, true)) => "ok",
-        Some((_, false)) => "refused",
-        None => "reply",
+    let Some(Operation { f, end: Some((end_ns, succeeded)) }) = operation else { return "reply" };
+    match (f, succeeded) {
+        _ if reply.arrived_ns != Some(end_ns) => "reply",
+        (F::Acquire, true) => "granted",
+        (_, true) => "ok",
+        (_, false) => "refused",
     }
 }
 

@@ -1,4 +1,8 @@
-//! Merges the history and the servers' reports into the changes of each node's state.
+//! Computes the state of each node over time, for the cluster view.
+//!
+//! [`Replay`] goes through the history and the servers' own reports in time order. The history determines the state of
+//! clients and resources, and every node's faults. A server's state is its latest report or, if it makes none, the
+//! grant that the history records for it. Each difference from a node's previous state becomes a [`StateChange`].
 
 use std::collections::BTreeMap;
 
@@ -11,11 +15,12 @@ use serde::Serialize;
 
 use super::Time;
 
+/// The name shown for an owner whose client cannot be identified.
 const UNKNOWN: &str = "unknown";
 
 /// A node's state from a moment on.
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct Change {
+pub(super) struct StateChange {
     pub(super) at: Time,
     pub(super) node: u32,
     #[serde(flatten)]
@@ -32,17 +37,22 @@ macro_rules! optional_fields {
 
 optional_fields! {
     struct State {
+        /// `up`, `down`, `paused` or `busy`.
         status: &'static str,
         /// The sum of the steps of its wall clock, in microseconds.
         clock: i64,
+        /// The role that a server reports. For a client, it is `holder`, `waiting` or `idle`.
         role: &'static str,
         leads: bool,
+        /// The client to which a server has granted the lock.
         owner: String,
         token: u64,
+        /// The expiry of a server's grant, or the deadline of a client.
         expires: Time,
         /// Whether the grant is committed or, with a primary and replicas, whether another of them has it.
         replicated: bool,
         synced: bool,
+        /// The Raft term.
         term: u64,
         log: Vec<Logged>,
         balance: i64,
@@ -51,6 +61,7 @@ optional_fields! {
     }
 }
 
+/// An entry of a Raft log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 struct Logged {
     index: u64,
@@ -59,6 +70,7 @@ struct Logged {
     committed: bool,
 }
 
+/// The current state of a node, and the facts from which it is derived.
 #[derive(Clone, Default)]
 struct Node<'a> {
     state: State,
@@ -68,40 +80,44 @@ struct Node<'a> {
     is_paused: bool,
     is_busy: bool,
     stepped_ns: i64,
-    /// Whether it reports its own state, and its latest report.
+    /// Whether it reports its own state at any time in the run.
     reports: bool,
+    /// Its latest report.
     sample: Option<&'a Sample>,
     /// The grant that it believes to hold or, on a server that reports nothing, has granted.
     hold: Option<Hold>,
     is_acquiring: bool,
 }
 
+/// The state of all nodes at one point of the run, and their changes up to it.
 #[derive(Default)]
 struct Replay<'a> {
     nodes: Vec<Node<'a>>,
-    changes: Vec<Change>,
-    /// The client of each grant, and the token that the service issued with it.
+    changes: Vec<StateChange>,
+    /// The name of each grant's client.
     clients: BTreeMap<Hold, &'a str>,
+    /// The token that the service issued with each grant.
     tokens: BTreeMap<Hold, u64>,
     /// The number of debits in the write that added each debit.
     lengths: BTreeMap<DebitId, usize>,
 }
 
-pub(super) fn changes(header: &Header, entries: &[Entry], observed: &Observations) -> Vec<Change> {
+/// Returns the changes of all nodes, in chronological order.
+pub(super) fn changes(header: &Header, entries: &[Entry], observed: &Observations) -> Vec<StateChange> {
     let mut replay = Replay::new(header, entries, observed);
-    // The starts and ends of beliefs, by the index of their entry.
+    // The starts (`true`) and ends of beliefs, by the index of their entry.
     let mut beliefs: BTreeMap<u64, Vec<(WorkerId, Hold, bool)>> = BTreeMap::new();
     for grant in &Chronicle::of(header, entries).grants {
-        for it in &grant.believed {
-            beliefs.entry(it.from.index).or_default().push((it.worker, grant.hold, true));
-            if let Some((to, _)) = it.to {
-                beliefs.entry(to.index).or_default().push((it.worker, grant.hold, false));
+        for belief in &grant.believed {
+            beliefs.entry(belief.from.index).or_default().push((belief.worker, grant.hold, true));
+            if let Some((to, _)) = belief.to {
+                beliefs.entry(to.index).or_default().push((belief.worker, grant.hold, false));
             }
         }
     }
     let mut samples = observed.samples.iter().peekable();
     for entry in entries {
-        while let Some(sample) = samples.next_if(|it| it.time_ns < entry.time_ns) {
+        while let Some(sample) = samples.next_if(|sample| sample.time_ns < entry.time_ns) {
             replay.report(sample);
         }
         for &(worker, hold, begins) in beliefs.get(&entry.index).into_iter().flatten() {
@@ -117,11 +133,23 @@ pub(super) fn changes(header: &Header, entries: &[Entry], observed: &Observation
     replay.changes
 }
 
+/// Returns the index of the node on which a worker runs.
 fn client(header: &Header, worker: WorkerId) -> usize {
     header.workers[worker.0 as usize].node.0 as usize
 }
 
+/// Returns the name of the client whose message reached a server at the instant of its report.
+fn requester<'a>(header: &'a Header, observed: &Observations, sample: &Sample) -> Option<&'a str> {
+    let sent = observed.messages.partition_point(|message| message.sent_ns <= sample.time_ns);
+    let request = observed.messages[..sent]
+        .iter()
+        .rfind(|message| message.to == sample.node && message.arrived_ns == Some(sample.time_ns))?;
+    let sender = header.workers.iter().find(|worker| worker.node.0 == request.from.0)?;
+    Some(&header.nodes[sender.node.0 as usize])
+}
+
 impl<'a> Replay<'a> {
+    /// Identifies the client and token of every grant, and records each node's initial state.
     fn new(header: &'a Header, entries: &[Entry], observed: &Observations) -> Self {
         let mut replay = Replay { nodes: vec![Node::default(); header.nodes.len()], ..Replay::default() };
         for entry in entries {
@@ -129,21 +157,15 @@ impl<'a> Replay<'a> {
                 Event::Invoke(Op { hold: Some(hold), worker, .. }) => {
                     replay.clients.entry(*hold).or_insert(&header.nodes[client(header, *worker)]);
                 }
-                Event::Grant(it) => replay.tokens.extend(it.token.map(|token| (it.hold, token))),
+                Event::Grant(tenure) => replay.tokens.extend(tenure.token.map(|token| (tenure.hold, token))),
                 _ => {}
             }
         }
         for sample in &observed.samples {
             replay.nodes[sample.node.0 as usize].reports = true;
             // An attempt that reaches only a minority is not in the history, but its request has just arrived.
-            if let Some(hold) = sample.state.owner.filter(|it| !replay.clients.contains_key(it)) {
-                let sent = &observed.messages
-                    [..observed.messages.partition_point(|it| it.sent_ns <= sample.time_ns)];
-                let request =
-                    sent.iter().rfind(|it| (it.to, it.arrived_ns) == (sample.node, Some(sample.time_ns)));
-                let sender =
-                    request.and_then(|it| header.workers.iter().find(|worker| worker.node.0 == it.from.0));
-                replay.clients.insert(hold, sender.map_or(UNKNOWN, |it| &header.nodes[it.node.0 as usize]));
+            if let Some(hold) = sample.state.owner.filter(|hold| !replay.clients.contains_key(hold)) {
+                replay.clients.insert(hold, requester(header, observed, sample).unwrap_or(UNKNOWN));
             }
         }
         for (id, resource) in (0..).zip(&header.resources) {
@@ -155,11 +177,13 @@ impl<'a> Replay<'a> {
         replay
     }
 
+    /// Returns the state of the node that bears a resource's name.
     fn resource(&mut self, header: &Header, id: ResourceId) -> Option<&mut State> {
         let node = header.nodes.iter().position(|name| *name == header.resources[id.0 as usize].name)?;
         Some(&mut self.nodes[node].state)
     }
 
+    /// Returns the number of debits in a list, which a compact history may abbreviate to an earlier write and the rest.
     fn length(&self, debits: &[DebitId]) -> usize {
         match compact::tail(debits) {
             Some([base, rest @ ..]) => self.lengths.get(base).copied().unwrap_or(1) + rest.len(),
@@ -167,6 +191,7 @@ impl<'a> Replay<'a> {
         }
     }
 
+    /// Updates the nodes with an event of the history.
     fn apply(&mut self, header: &Header, event: &Event, now_ns: u64) {
         match event {
             Event::Invoke(op) | Event::Ok(op) | Event::Fail(op) | Event::Info(op) => {
@@ -180,26 +205,30 @@ impl<'a> Replay<'a> {
                 if matches!((event, op.f), (Event::Ok(_), F::Acquire | F::Renew)) && node.hold == op.hold {
                     node.state.token = op.token.or(node.state.token);
                     // The idle timeout of a session is no lease.
-                    let is_lease = op.ttl_ns != Some(0) && header.locks.iter().all(|it| !it.by_session);
+                    let is_lease = op.ttl_ns != Some(0) && header.locks.iter().all(|lock| !lock.by_session);
                     node.state.expires = op.deadline_ns.map(Time).filter(|_| is_lease);
                 }
             }
-            Event::Grant(it) | Event::Renew(it) | Event::Revive(it) => {
-                let expires = it.ttl_ns.filter(|_| !matches!(event, Event::Revive(_)));
-                self.set_grant(it.server, Some(it.hold), expires.map(|ns| Time(now_ns.saturating_add(ns))));
+            Event::Grant(tenure) | Event::Renew(tenure) | Event::Revive(tenure) => {
+                let expires = tenure.ttl_ns.filter(|_| !matches!(event, Event::Revive(_)));
+                self.set_grant(
+                    tenure.server,
+                    Some(tenure.hold),
+                    expires.map(|ns| Time(now_ns.saturating_add(ns))),
+                );
             }
             Event::End(end) if self.nodes[end.server.0 as usize].hold == Some(end.hold) => {
                 self.set_grant(end.server, None, None);
             }
-            Event::Apply(apply) => self.book(header, apply),
-            Event::Recover(it) => {
-                let debits = Some(self.length(&it.record.debits));
-                if let Some(state) = self.resource(header, it.resource) {
+            Event::Apply(apply) => self.apply_request(header, apply),
+            Event::Recover(recover) => {
+                let debits = Some(self.length(&recover.record.debits));
+                if let Some(state) = self.resource(header, recover.resource) {
                     (state.balance, state.debits, state.highest_token) =
-                        (Some(it.record.balance), debits, it.bar);
+                        (Some(recover.record.balance), debits, recover.bar);
                 }
             }
-            Event::Nemesis(fault) => self.inject(fault),
+            Event::Nemesis(fault) => self.apply_fault(fault),
             _ => {}
         }
     }
@@ -214,12 +243,14 @@ impl<'a> Replay<'a> {
         }
     }
 
+    /// Returns the name of a grant's client, and its token.
     fn owner(&self, hold: Option<Hold>) -> (Option<String>, Option<u64>) {
         let name = |hold| self.clients.get(&hold).map_or(UNKNOWN, |name| name).to_owned();
         (hold.map(name), hold.and_then(|hold| self.tokens.get(&hold).copied()))
     }
 
-    fn book(&mut self, header: &Header, apply: &Apply) {
+    /// Updates a resource with a request that it has accepted.
+    fn apply_request(&mut self, header: &Header, apply: &Apply) {
         let written = match &apply.value {
             Some(Value::Write(write)) => Some((write.balance, self.length(&write.debits))),
             _ => None,
@@ -234,7 +265,7 @@ impl<'a> Replay<'a> {
         }
     }
 
-    fn inject(&mut self, fault: &Nemesis) {
+    fn apply_fault(&mut self, fault: &Nemesis) {
         let nodes = &mut self.nodes;
         match *fault {
             Nemesis::Stop { node, .. } | Nemesis::Resume { node } => {
@@ -256,6 +287,7 @@ impl<'a> Replay<'a> {
         }
     }
 
+    /// Replaces a server's state with its report, and records the resulting changes.
     fn report(&mut self, sample: &'a Sample) {
         let (reported, id) = (&sample.state, sample.node.0 as usize);
         let logged = |entry: &LogEntry| {
@@ -279,21 +311,21 @@ impl<'a> Replay<'a> {
             ..State::default()
         };
         self.nodes[id].sample = Some(sample);
-        let copy = |node: &Node<'_>| {
-            node.sample?
-                .state
-                .owner
-                .filter(|_| matches!(node.state.role, Some("primary" | "replica" | "standby")))
+        // With a primary and replicas, one server's report can change whether the others' grant is replicated.
+        let stored_grant = |node: &Node<'_>| match node.state.role {
+            Some("primary" | "replica" | "standby") => node.sample?.state.owner,
+            _ => None,
         };
         for id in 0..self.nodes.len() {
-            if let Some(hold) = copy(&self.nodes[id]) {
-                let copies = self.nodes.iter().filter(|other| copy(other) == Some(hold)).count();
+            if let Some(hold) = stored_grant(&self.nodes[id]) {
+                let copies = self.nodes.iter().filter(|other| stored_grant(other) == Some(hold)).count();
                 self.nodes[id].state.replicated = Some(copies > 1);
             }
             self.publish_node(id, sample.time_ns);
         }
     }
 
+    /// Derives the clients' roles, and records the state of every node that has changed.
     fn publish(&mut self, header: &Header, now_ns: u64) {
         for worker in &header.workers {
             let node = &mut self.nodes[worker.node.0 as usize];
@@ -312,15 +344,23 @@ impl<'a> Replay<'a> {
     /// Records a node's state if it has changed. Only the last of simultaneous changes is kept.
     fn publish_node(&mut self, id: usize, now_ns: u64) {
         let node = &mut self.nodes[id];
-        let impairments = [(node.is_down, "down"), (node.is_paused, "paused"), (node.is_busy, "busy")];
-        node.state.status = Some(impairments.into_iter().find(|it| it.0).map_or("up", |it| it.1));
+        node.state.status = Some(match node {
+            Node { is_down: true, .. } => "down",
+            Node { is_paused: true, .. } => "paused",
+            Node { is_busy: true, .. } => "busy",
+            _ => "up",
+        });
         node.state.clock = Some(node.stepped_ns / 1_000).filter(|us| *us != 0);
         match node.latest.map(|latest| &mut self.changes[latest]) {
             Some(latest) if latest.state == node.state => {}
             Some(latest) if latest.at.0 == now_ns => latest.state = node.state.clone(),
             _ => {
                 node.latest = Some(self.changes.len());
-                self.changes.push(Change { at: Time(now_ns), node: id as u32, state: node.state.clone() });
+                self.changes.push(StateChange {
+                    at: Time(now_ns),
+                    node: id as u32,
+                    state: node.state.clone(),
+                });
             }
         }
     }

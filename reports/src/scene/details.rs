@@ -1,4 +1,4 @@
-//! The marks that only a playable timeline has room for.
+//! Adds the details to a timeline that only its interactive HTML form has room for: leaders and reads.
 
 use std::collections::BTreeMap;
 
@@ -11,9 +11,10 @@ impl Scene {
     /// Marks the leaders or primaries, each in its own lane, if there are several within the window.
     pub(crate) fn add_leaders(&mut self, header: &Header, samples: &[Sample]) {
         let mut led: BTreeMap<usize, Vec<(Span, &'static str)>> = BTreeMap::new();
-        for sample in samples.iter().take_while(|it| it.time_ns < self.to_ns) {
+        for sample in samples.iter().take_while(|sample| sample.time_ns < self.to_ns) {
             let spans = led.entry(sample.node.0 as usize).or_default();
             let at_ns = sample.time_ns.max(self.from_ns);
+            // A span that reaches the end of the window is still open.
             match (spans.last_mut().filter(|(span, _)| span.to_ns == self.to_ns), sample.state.leads) {
                 (Some((open, _)), false) => open.to_ns = at_ns,
                 (None, true) => {
@@ -29,6 +30,7 @@ impl Scene {
             spans.retain(|(span, _)| span.from_ns < span.to_ns);
             !spans.is_empty()
         });
+        // A single leader means that leadership did not move, which needs no lane.
         if led.len() < 2 {
             return;
         }
@@ -44,7 +46,7 @@ impl Scene {
 
     /// Adds the reads that each resource served.
     pub(crate) fn add_reads(&mut self, header: &Header, entries: &[Entry]) {
-        for entry in entries.iter().filter(|it| (self.from_ns..self.to_ns).contains(&it.time_ns)) {
+        for entry in entries.iter().filter(|entry| (self.from_ns..self.to_ns).contains(&entry.time_ns)) {
             let Event::Apply(apply) = &entry.event else { continue };
             let name = &header.resources[apply.resource.0 as usize].name;
             if let Some(lane) = self.lanes.iter_mut().find(|lane| apply.f == F::Read && lane.name == *name) {

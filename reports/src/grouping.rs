@@ -1,4 +1,6 @@
-//! Groups the rows of a result.
+//! Groups the rows of a scenario's results by lock or workload, and finds the parties that a group of rows blames.
+//!
+//! Groups keep the order of first appearance, which is the order of the table.
 
 use fencepost_checker::analysis::{Contract, Line};
 use fencepost_models::workload::WorkloadInfo;
@@ -9,7 +11,7 @@ use fencepost_scenarios::{Results, RowResult};
 pub(crate) fn group<K: PartialEq, V>(pairs: impl IntoIterator<Item = (K, V)>) -> Vec<(K, Vec<V>)> {
     let mut groups: Vec<(K, Vec<V>)> = Vec::new();
     for (key, value) in pairs {
-        match groups.iter_mut().find(|(it, _)| *it == key) {
+        match groups.iter_mut().find(|(existing, _)| *existing == key) {
             Some((_, values)) => values.push(value),
             None => groups.push((key, vec![value])),
         }
@@ -30,6 +32,7 @@ pub(crate) fn locks_by<K: PartialEq>(
     group(by_lock(results).into_iter().filter_map(|(lock, rows)| Some((key(&rows)?, lock))))
 }
 
+/// Returns the distinct workloads, in table order.
 pub(crate) fn workloads(results: &Results) -> Vec<&'static WorkloadInfo> {
     group(results.rows.iter().map(|row| (row.row.workload, ())))
         .into_iter()
@@ -37,17 +40,18 @@ pub(crate) fn workloads(results: &Results) -> Vec<&'static WorkloadInfo> {
         .collect()
 }
 
-/// Returns `true` if rows blame the service, although their histories lack its records.
+/// Returns `true` if rows blame the service, but only by inference: in each of them, the history lacks the service's
+/// records of tenures, and shows no other guarantee of the service to be broken.
 pub(crate) fn is_service_suspected(rows: &[&RowResult]) -> bool {
-    let is_unproven = |row: &&&RowResult| {
+    let is_unproven = |row: &&RowResult| {
         let Contract { exclusion, tenure, truth, delay, .. } = row.contract;
         tenure == Line::Unknown && ![exclusion, truth, delay].contains(&Line::Broken)
     };
     let mut blaming = rows.iter().filter(|row| row.blamed_seeds(Party::Service) > 0).peekable();
-    blaming.peek().is_some() && blaming.all(|row| is_unproven(&row))
+    blaming.peek().is_some() && blaming.all(is_unproven)
 }
 
-/// Names the parties blamed in any of these rows, for a table.
+/// Names the parties blamed in any of these rows, for a table. A service that is only suspected gets a `?`.
 pub(crate) fn blame_names(rows: &[&RowResult]) -> Vec<&'static str> {
     let name = |party: Party| match party {
         Party::Service if is_service_suspected(rows) => "service?",

@@ -98,7 +98,7 @@ impl Change {
     /// Returns `true` if the change sets a parameter that also appears in `set`.
     pub fn is_about(self, set: &[String]) -> bool {
         let name = |flag: &str| flag.split('=').next().unwrap_or_default().trim().to_owned();
-        matches!(self, Change::Set(flag) if set.iter().any(|it| name(it) == name(flag)))
+        matches!(self, Change::Set(flag) if set.iter().any(|other| name(other) == name(flag)))
     }
 }
 
@@ -154,7 +154,7 @@ impl Take {
         self.steps().position(|step| cue.selects(step, &self.story, &self.output.entries))
     }
 
-    /// Returns what can happen to this run's design under such faults as it has.
+    /// Returns the untimed model's input: what can happen to this run's design under such faults as it has.
     fn facts(&self) -> Facts {
         let config = self.scenario.run_config(self.row, 0);
         facts(&config, ServerFaults::of(&config))
@@ -167,7 +167,8 @@ impl Take {
     }
 }
 
-/// The results of the exhaustive search for a lesson in which one fence fails and another does not.
+/// The results of the exhaustive search of the untimed model (`docs/proof.md`), for a lesson in which one fence fails
+/// and another does not.
 pub(crate) struct Exhaustion {
     /// The flag of the fence that fails, and the shortest way in which it does.
     pub(crate) failure: (String, Narration),
@@ -183,7 +184,10 @@ impl Exhaustion {
     pub(crate) fn of(before: &Take, after: &Take) -> Option<Exhaustion> {
         let flag = |take: &Take| format!("--fence {}", fence_label(take.row.fence));
         let narration = Narration::of(before.facts(), before.row.lock)?;
-        narration.gap.filter(|_| before.row.fence != after.row.fence)?;
+        // The counterexample must show a gap in the fence, and the lesson's change must be another fence.
+        if narration.gap.is_none() || before.row.fence == after.row.fence {
+            return None;
+        }
         let statement = statement(&Theorem::of(after.facts())?, None);
         Some(Exhaustion { failure: (flag(before), narration), proof: (flag(after), statement) })
     }
@@ -206,8 +210,7 @@ impl Lesson {
     /// Fails if an override is invalid or makes the run impossible.
     pub fn run(&self, set: &[String]) -> Result<(Take, Take), Box<dyn std::error::Error + Send + Sync>> {
         let before = self.take(set, None, None)?;
-        let shown = (before.from_ns, before.to_ns);
-        let after = self.take(set, Some(self.change), Some(shown))?;
+        let after = self.take(set, Some(self.change), Some(before.window()))?;
         Ok((before, after))
     }
 
@@ -217,16 +220,19 @@ impl Lesson {
     /// Fails if a variant is invalid or makes the run impossible. No lesson in [`COURSE`] does.
     #[doc(alias = "run_variants")]
     pub fn turned(&self) -> Result<Vec<Take>, Box<dyn std::error::Error + Send + Sync>> {
-        let own = self.take(&[], None, None)?;
-        let shown = Some((own.from_ns, own.to_ns));
-        self.knob.iter().map(|change| self.take(&[], Some(*change), shown)).collect()
+        let window = self.take(&[], None, None)?.window();
+        self.knob.iter().map(|change| self.take(&[], Some(*change), Some(window))).collect()
     }
 
+    /// Runs the lesson's seed with its own overrides, then those in `set`, then `change`.
+    ///
+    /// `window` gives the timeline the start and end of another run's, so that the two can be compared. With `None`, it
+    /// is fitted to this run's finding.
     fn take(
         &self,
         set: &[String],
         change: Option<Change>,
-        shown: Option<(u64, u64)>,
+        window: Option<(u64, u64)>,
     ) -> Result<Take, Box<dyn std::error::Error + Send + Sync>> {
         let mut scenario = builtin::load(self.scenario)?;
         for flag in self.set.iter().copied().chain(set.iter().map(String::as_str)) {
@@ -253,8 +259,8 @@ impl Lesson {
         let (story, finding_number) = self.story(&output, &cluster, &analysis);
         let finding = story.finding(&analysis);
         let step_times =
-            story.steps().iter().filter(|it| it.emphasis != Emphasis::Summary).map(|it| it.time_ns);
-        let (from_ns, to_ns) = shown.unwrap_or_else(|| {
+            story.steps().iter().filter(|step| step.emphasis != Emphasis::Summary).map(|step| step.time_ns);
+        let (from_ns, to_ns) = window.unwrap_or_else(|| {
             let scene = Scene::of(&output.header, &output.entries, &analysis, finding, step_times);
             (scene.from_ns, scene.to_ns)
         });
@@ -291,16 +297,15 @@ impl Lesson {
         story.steps().iter().any(|step| step.text.contains(self.moment))
     }
 
-    /// Returns the key event, the steps that the answer refers to, and the last step that causes or prevents an anomaly.
+    /// Returns the key event, the steps that the answer refers to, and the last step that causes or prevents an
+    /// anomaly.
     fn moments(&self, story: &Story, entries: &[Entry]) -> Vec<Step> {
         let is_match = |step: &&Step| !self.moment.is_empty() && step.text.contains(self.moment);
         let is_end = |step: &&Step| matches!(step.emphasis, Emphasis::Harm | Emphasis::Averted);
         let (first, last) = (story.steps().iter().find(is_match), story.steps().iter().rfind(is_end));
-        let cited = self
-            .quiz()
-            .map_or(&[][..], |quiz| quiz.shown)
-            .iter()
-            .filter_map(|cue| story.steps().iter().find(|step| cue.selects(step, story, entries)));
+        let cues = self.quiz().map_or(&[][..], |quiz| quiz.shown);
+        let cited =
+            cues.iter().filter_map(|cue| story.steps().iter().find(|step| cue.selects(step, story, entries)));
         let mut moments: Vec<Step> = first.into_iter().chain(cited).chain(last).cloned().collect();
         moments.sort_by_key(|step| (step.time_ns, step.index));
         moments.dedup();

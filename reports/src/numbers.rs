@@ -1,4 +1,5 @@
-//! Number formatting and line wrapping.
+//! Formats counts, rates with their confidence intervals, and durations, and wraps text without separating a number
+//! from its unit.
 
 use fencepost_scenarios::Interval;
 
@@ -67,14 +68,17 @@ pub fn share(part: u64, whole: u64) -> String {
     }
 }
 
+/// Formats a percentage, rounded up to one decimal place.
 fn ceiling(percent: f64) -> String {
     decimals((percent * 10.0).ceil() / 10.0)
 }
 
+/// Formats a percentage, rounded down to one decimal place.
 fn floor(percent: f64) -> String {
     decimals((percent * 10.0).floor() / 10.0)
 }
 
+/// Formats one decimal place, unless the number is whole.
 fn decimals(percent: f64) -> String {
     if percent.fract() == 0.0 { format!("{percent:.0}") } else { format!("{percent:.1}") }
 }

@@ -1,7 +1,8 @@
 //! Exports a run for ui.perfetto.dev or chrome://tracing, with one process per node.
 //!
-//! The output is JSON in Chrome's trace event format. Times are in microseconds. Phase `X` is a duration and
-//! `i` an instant.
+//! The output is JSON in Chrome's trace event format. Times are in microseconds. An event's phase (`ph`) is its
+//! type: `M` names a process or track, `X` is a duration, `i` an instant, and `b` and `e` begin and end an async span.
+//! `pid` is the node, and `tid` the track.
 
 use fencepost_checker::Analysis;
 use fencepost_checker::history::{Entry, Event, Header};
@@ -9,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::scene::{Impairment, Scene, Span};
 
-/// The tracks of each node, from top to bottom.
+/// The tracks of each node, from top to bottom. An event's `tid` is an index into them.
 const TRACKS: [&str; 4] = ["operations", "believes it holds the lock", "owns the lock", "faults"];
 
 /// Returns the trace of a whole run as JSON.

@@ -1,4 +1,7 @@
-//! Phase diagrams: the worst outcome at each point of a sweep.
+//! The content of phase diagrams, independent of their format.
+//!
+//! A *sweep* runs a scenario at each combination (*point*) of the values of one or two parameters. A diagram is the
+//! grid of those points for one lock, fence and workload. Each cell shows its *phase*: the worst outcome of its runs.
 
 use std::collections::BTreeSet;
 
@@ -15,27 +18,35 @@ use crate::signal::Signal;
 pub(crate) const CAVEAT: &str = "Each cell shows its worst outcome and the percentage of runs with it. Every run is aimed at the \
     fault, so these are not production failure rates, and a cell without an anomaly is not a proof.";
 
-/// Returns the symbol, the name and the signal of a phase. The absence of an anomaly is neither a pass nor a doubt.
-fn appearance(phase: Phase) -> (&'static str, &'static str, Option<Signal>) {
-    match phase {
+/// The way in which a phase is shown.
+struct Appearance {
+    symbol: &'static str,
+    name: &'static str,
+    signal: Option<Signal>,
+}
+
+fn appearance(phase: Phase) -> Appearance {
+    let (symbol, name, signal) = match phase {
         Phase::DataLoss => ("█", "lost or double debits", Some(Signal::Fail)),
         Phase::LockFailed => ("▒", "lock failed, no loss seen", Some(Signal::Warn)),
         Phase::Stuck => ("!", "stuck lock", Some(Signal::Warn)),
+        // The absence of an anomaly is neither a pass nor a doubt.
         Phase::NoAnomaly => ("·", "no anomaly", None),
         _ => ("?", "inconclusive", Some(Signal::Unknown)),
-    }
+    };
+    Appearance { symbol, name, signal }
 }
 
 pub(crate) fn symbol(phase: Phase) -> &'static str {
-    appearance(phase).0
+    appearance(phase).symbol
 }
 
 pub(crate) fn name(phase: Phase) -> &'static str {
-    appearance(phase).1
+    appearance(phase).name
 }
 
 pub(crate) fn signal(phase: Phase) -> Option<Signal> {
-    appearance(phase).2
+    appearance(phase).signal
 }
 
 /// One row's result at one point.
@@ -67,11 +78,13 @@ pub(crate) struct Diagram<'a> {
 }
 
 impl<'a> Diagram<'a> {
+    /// Returns one diagram for each row of the scenario. `results` has one element for each point that was run.
     pub fn all(sweep: &'a Sweep, results: &'a [Results]) -> Vec<Diagram<'a>> {
         let diagram = |(index, RowResult { row, seeds, .. }): (usize, &RowResult)| {
             let (lock, fence, workload) = (row.lock.name, fence_label(row.fence), row.workload.name);
             let title = format!("{lock}, fence {fence}, {workload}, {} per cell", counted(*seeds, "seed"));
-            let cells = sweep.points.iter().zip(results).map(|(point, it)| Cell::new(point, &it.rows[index]));
+            let cells =
+                sweep.points.iter().zip(results).map(|(point, result)| Cell::new(point, &result.rows[index]));
             Diagram { sweep, title, cells: cells.collect() }
         };
         results.iter().take(1).flat_map(|first| &first.rows).enumerate().map(diagram).collect()
@@ -85,12 +98,12 @@ impl<'a> Diagram<'a> {
 
     /// Returns the label of both axes, for the top left corner.
     pub fn corner(&self) -> String {
-        self.sweep.axes.iter().rev().map(|it| it.key.as_str()).collect::<Vec<_>>().join(" \\ ")
+        self.sweep.axes.iter().rev().map(|axis| axis.key.as_str()).collect::<Vec<_>>().join(" \\ ")
     }
 
     /// Explains the first inconclusive cell, or warns that the sweep found no boundary.
     pub fn warning(&self) -> Option<String> {
-        if self.cells.iter().all(|it| it.phase == Phase::NoAnomaly) {
+        if self.cells.iter().all(|cell| cell.phase == Phase::NoAnomaly) {
             return Some("No anomaly within these values. Other values or faults may cause one.".to_owned());
         }
         self.cells.iter().find_map(|cell| {
@@ -101,7 +114,8 @@ impl<'a> Diagram<'a> {
 
     /// Returns the command that replays the first run with the worst anomaly.
     pub fn replay(&self, program: &Program) -> Option<String> {
-        let Cell { point, row, .. } = self.cells.iter().rev().max_by_key(|it| it.phase)?;
+        // `max_by_key` takes the last of equal cells, so the reversal makes it the first.
+        let Cell { point, row, .. } = self.cells.iter().rev().max_by_key(|cell| cell.phase)?;
         let stuck = || Some(row.measure(Measure::StuckRuns)?.example?.seed);
         Some(command_line::short_replay(
             program,
@@ -114,15 +128,16 @@ impl<'a> Diagram<'a> {
 
 /// Returns the phases that occur, worst first.
 pub(crate) fn legend(diagrams: &[Diagram<'_>]) -> Vec<Phase> {
-    let phases = BTreeSet::from_iter(diagrams.iter().flat_map(|it| &it.cells).map(|it| it.phase));
+    let phases =
+        BTreeSet::from_iter(diagrams.iter().flat_map(|diagram| &diagram.cells).map(|cell| cell.phase));
     phases.into_iter().rev().collect()
 }
 
 /// Returns the heading of a sweep. It omits a title that quotes a varied parameter.
 pub(crate) fn heading(sweep: &Sweep) -> String {
     let first = &sweep.points[0].scenario;
-    let keeps_title = sweep.points.iter().all(|it| it.scenario.title() == first.title());
+    let keeps_title = sweep.points.iter().all(|point| point.scenario.title() == first.title());
     let subject = if keeps_title { format!(": {}", first.title()) } else { String::new() };
-    let keys: Vec<&str> = sweep.axes.iter().map(|it| it.key.as_str()).collect();
+    let keys: Vec<&str> = sweep.axes.iter().map(|axis| axis.key.as_str()).collect();
     format!("{}{subject}, over {}", first.name, keys.join(" and "))
 }

@@ -1,4 +1,6 @@
-//! The four kinds of result. Each has one colour and one sign in every medium.
+//! The four kinds of result that reports distinguish, and text that is labelled with one.
+//!
+//! Each kind has one colour and one sign, which are the same in every output format.
 
 /// The kind of a result, from worst to best.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,6 +27,7 @@ impl Signal {
         }
     }
 
+    /// Returns the character that shows the result without colour.
     pub(crate) fn sign(self) -> &'static str {
         match self {
             Signal::Fail => "✗",

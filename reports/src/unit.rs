@@ -1,9 +1,10 @@
-//! Keeps the counts of a table comparable if its rows differ in their number of runs.
+//! Chooses whether a table shows totals or means per run. Totals are comparable only if all rows have as many runs.
 
 use fencepost_scenarios::RowResult;
 
 use crate::numbers::grouped;
 
+/// The unit of a table's counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unit {
     Total,
@@ -11,10 +12,11 @@ pub(crate) enum Unit {
 }
 
 impl Unit {
+    /// Returns `Total` if all rows have the same number of runs, and otherwise `PerRun`.
     pub(crate) fn of<'a>(rows: impl IntoIterator<Item = &'a RowResult>) -> Unit {
-        let mut runs = rows.into_iter().map(|it| it.seeds);
+        let mut runs = rows.into_iter().map(|row| row.seeds);
         let first = runs.next();
-        if runs.all(|it| Some(it) == first) { Unit::Total } else { Unit::PerRun }
+        if runs.all(|other| Some(other) == first) { Unit::Total } else { Unit::PerRun }
     }
 
     /// Formats the total of some runs. A rare anomaly is never rounded to zero.
@@ -34,6 +36,9 @@ mod tests {
 
     #[test]
     fn only_no_anomaly_reads_as_zero() {
-        assert_eq!([0, 1, 304, 4_455].map(|it| Unit::PerRun.format(it, 300)), ["0", "<0.01", "1.01", "14.8"]);
+        assert_eq!(
+            [0, 1, 304, 4_455].map(|total| Unit::PerRun.format(total, 300)),
+            ["0", "<0.01", "1.01", "14.8"]
+        );
     }
 }

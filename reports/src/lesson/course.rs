@@ -1,4 +1,6 @@
-//! The built-in lessons.
+//! The built-in lessons, as data. [`Lesson`] describes the fields, and `quiz` has each lesson's interactive part.
+//!
+//! The texts quote times, tokens and client names from the run of the lesson's seed, so they change with that run.
 
 use super::{Change, Lesson};
 

@@ -1,4 +1,5 @@
-//! The cues and feedback of the built-in lessons.
+//! The interactive part of each built-in lesson: the step at which its timeline stops to ask the question, the steps
+//! that the answer points to, and the feedback on each wrong choice.
 
 use fencepost_checker::history::{End, EndCause, Entry, Event, F, Nemesis, Op, WorkerId};
 
@@ -16,6 +17,7 @@ pub(crate) enum Cue {
     Anomaly,
 }
 
+/// Builds the cue for the events that match a pattern.
 macro_rules! on {
     ($event:pat) => {
         Cue::Event(|event| matches!(event, $event))
@@ -36,13 +38,16 @@ impl Cue {
             Cue::Anomaly => step.emphasis == Emphasis::Harm,
             // These borrow the index of an entry that they do not describe.
             Cue::Event(_) if step.emphasis == Emphasis::Summary || story.is_takeover(step) => false,
-            Cue::Event(is_wanted) => entries.iter().any(|it| it.index == step.index && is_wanted(&it.event)),
+            Cue::Event(is_wanted) => {
+                entries.iter().any(|entry| entry.index == step.index && is_wanted(&entry.event))
+            }
         }
     }
 }
 
 /// The interactive form of a lesson's question.
 pub(crate) struct Quiz {
+    /// The [`Lesson::name`] of its lesson.
     lesson: &'static str,
     /// The step at which the timeline waits for an answer.
     pub(crate) asked_at: Cue,
@@ -58,11 +63,12 @@ impl Lesson {
         QUIZZES.iter().find(|quiz| quiz.lesson == self.name)
     }
 
-    /// Explains why a choice is right or wrong.
+    /// Explains why the choice with this index is right or wrong. `templates/lessons.html` calls it.
     pub(crate) fn feedback(&self, choice: usize) -> &'static str {
         if choice == self.right {
             return self.because;
         }
+        // The rebuttals skip the correct choice.
         self.quiz().map_or("", |quiz| quiz.rebuttals[choice - usize::from(choice > self.right)])
     }
 }
@@ -201,7 +207,7 @@ mod tests {
             let quiz = lesson.quiz().unwrap();
             for (index, cue) in quiz.shown.iter().enumerate() {
                 let is_shown =
-                    take.moments.iter().any(|it| cue.selects(it, &take.story, &take.output.entries));
+                    take.moments.iter().any(|step| cue.selects(step, &take.story, &take.output.entries));
                 assert!(is_shown, "{}: cue {index}", lesson.name);
             }
             assert!(take.position_of(quiz.asked_at).is_some(), "{}", lesson.name);

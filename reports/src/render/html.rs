@@ -1,4 +1,6 @@
-//! HTML for the body of a page. Its classes are those of `templates/report.css`.
+//! Renders a document's blocks as the HTML body of a page. Its classes are those of `templates/report.css`.
+//!
+//! Text is escaped where it is inserted. A `Block::Figure` is already HTML, and is inserted unchanged.
 
 use askama::filters::{Html, escape};
 
@@ -15,26 +17,28 @@ fn escaped(text: &str) -> String {
     escape(text, Html).expect("escaping is infallible").to_string()
 }
 
+/// Renders each item and concatenates the results. For an `Option`, that is its one rendering or nothing.
 fn each<T>(items: impl IntoIterator<Item = T>, render: impl FnMut(T) -> String) -> String {
     items.into_iter().map(render).collect()
 }
 
 /// Renders blocks beneath a heading of this level.
 fn all(blocks: &[Block], level: usize) -> String {
-    each(blocks, |it| block(it, level))
+    each(blocks, |child| block(child, level))
 }
 
 fn block(block: &Block, level: usize) -> String {
     match block {
         Block::Title(text) => format!("<h{level}>{}</h{level}>\n", escaped(text)),
-        Block::Section(it) => section(it, "", level),
+        Block::Section(content) => section(content, "", level),
         Block::Paragraph { lead, text } => format!("<p>{}</p>\n", paragraph(lead, text)),
         Block::Line(parts, blocks) => {
             format!("<div class=\"line\">{}\n{}</div>\n", each(parts, badge), all(blocks, level))
         }
         Block::Note(text) => format!("<p class=\"about\">{}</p>\n", escaped(text)),
         Block::List { is_numbered, items } => {
-            let part = |it: &Block| match it {
+            // A list item holds its paragraphs without `<p>`.
+            let part = |child: &Block| match child {
                 Block::Paragraph { lead, text } => paragraph(lead, text),
                 other => self::block(other, level),
             };
@@ -48,13 +52,13 @@ fn block(block: &Block, level: usize) -> String {
         Block::Terms(terms) => {
             let terms =
                 each(terms.iter().filter(|(_, sentences)| !sentences.is_empty()), |(label, sentences)| {
-                    let sentences = each(sentences, |it| format!("<div>{}</div>", escaped(it)));
+                    let sentences = each(sentences, |sentence| format!("<div>{}</div>", escaped(sentence)));
                     format!("<dt>{}</dt><dd>{sentences}</dd>\n", escaped(label))
                 });
             format!("<dl>\n{terms}</dl>\n")
         }
-        Block::Table(it) => table(it),
-        Block::Catalogue(groups) => each(groups, |it| self::block(&Block::plain_catalogue(it), level)),
+        Block::Table(content) => table(content),
+        Block::Catalogue(groups) => each(groups, |group| self::block(&Block::plain_catalogue(group), level)),
         Block::Grid(grid) => self::block(&grid.flattened(), level),
         Block::Narrative(steps) => {
             let rows = each(steps, |step| {
@@ -74,7 +78,7 @@ fn block(block: &Block, level: usize) -> String {
         }
         Block::Steps(steps) => {
             let rows = each(steps, |step| {
-                let [time, actor, action, result] = step.each_ref().map(|it| escaped(it));
+                let [time, actor, action, result] = step.each_ref().map(|cell| escaped(cell));
                 format!(
                     "<tr><td>{time}</td><th scope=\"row\">{actor}</th><td><code>{action}</code></td><td>{result}</td></tr>\n"
                 )
@@ -99,11 +103,11 @@ fn block(block: &Block, level: usize) -> String {
             )
         }
         Block::Tabs { label, sections, prints_all } => {
-            let tabs = each(sections, |(tab, it)| format!("{} ", linked(tab, it.id.as_deref())));
+            let tabs = each(sections, |(tab, panel)| format!("{} ", linked(tab, panel.id.as_deref())));
             let bar = (sections.len() > 1)
                 .then(|| format!("<nav class=\"tabs\" aria-label=\"{label}\">{tabs}</nav>\n"));
             let class = if *prints_all { " class=\"panel printed\"" } else { " class=\"panel\"" };
-            let panels = each(sections, |(_, it)| section(it, class, level));
+            let panels = each(sections, |(_, panel)| section(panel, class, level));
             format!("<div class=\"panels\">\n{}{panels}</div>\n", bar.unwrap_or_default())
         }
         Block::Columns(blocks) => format!("<div class=\"columns\">\n{}</div>\n", all(blocks, level)),
@@ -117,7 +121,7 @@ fn section(section: &Section, attributes: &str, level: usize) -> String {
     let body = match &*section.title {
         "" => all(&section.blocks, level),
         title => {
-            let (level, badge) = (level + 1, each(&section.badge, |it| format!(" {}", badge(it))));
+            let (level, badge) = (level + 1, each(&section.badge, |label| format!(" {}", badge(label))));
             let heading = escaped(&(section.marker() + title)) + &badge;
             format!("<h{level}>{heading}</h{level}>\n{}", all(&section.blocks, level))
         }
@@ -132,6 +136,7 @@ fn paragraph(lead: &Label, text: &str) -> String {
     }
 }
 
+/// Renders text as a link to the element with this ID, if there is one.
 fn linked(text: &str, id: Option<&str>) -> String {
     id.map_or_else(|| escaped(text), |id| format!("<a href=\"#{}\">{}</a>", escaped(id), escaped(text)))
 }
@@ -147,18 +152,20 @@ pub(crate) fn badge(label: &Label) -> String {
     )
 }
 
+/// Renders one check of an audit as a table row, whose name links to its section if it has one.
 fn check(row: &CheckRow) -> String {
     let result = badge(&Label { signal: Some(row.result.signal.unwrap_or_default()), ..row.result.clone() });
     let name = linked(row.name, row.has_section.then_some(row.name));
     format!("<tr><td>{result}</td><th scope=\"row\">{name}</th><td>{}</td></tr>\n", escaped(&row.text))
 }
 
+/// Renders a table. The first cell of each row is that row's header.
 fn table(table: &Table) -> String {
     let row = |Row { cells, link, is_marked, heading }: &Row| {
-        let heading = each(heading, |it| {
-            format!("<tr><th scope=\"rowgroup\" colspan=\"{}\">{}</th></tr>\n", cells.len(), escaped(it))
+        let heading = each(heading, |title| {
+            format!("<tr><th scope=\"rowgroup\" colspan=\"{}\">{}</th></tr>\n", cells.len(), escaped(title))
         });
-        let name = each(cells.first(), |it| linked(&it.text, link.as_deref()));
+        let name = each(cells.first(), |cell| linked(&cell.text, link.as_deref()));
         let cells = each(cells.iter().skip(1), |cell| match cell.signal {
             Some(signal) => format!("<td class=\"{}\">{}</td>", signal.class(), badge(cell)),
             None => format!("<td>{}</td>", badge(cell)),
@@ -178,7 +185,7 @@ fn table(table: &Table) -> String {
 
 /// Wraps rows in a table that scrolls sideways on a narrow screen, also by keyboard.
 fn scrolling(label: &str, attributes: &str, header: &[impl AsRef<str>], rows: &str) -> String {
-    let header = each(header, |it| format!("<th scope=\"col\">{}</th>", escaped(it.as_ref())));
+    let header = each(header, |title| format!("<th scope=\"col\">{}</th>", escaped(title.as_ref())));
     format!(
         "<figure><div class=\"scroll\" tabindex=\"0\" role=\"region\" aria-label=\"{}\"><table{attributes}>\n\
          <thead><tr>{header}</tr></thead>\n{rows}</table></div></figure>\n",

@@ -1,4 +1,4 @@
-//! JUnit XML.
+//! Renders test suites as JUnit XML, which CI servers show as test results.
 
 use fencepost_scenarios::escape;
 use quick_junit::{NonSuccessKind, Property, Report, SerializeError, TestCase, TestCaseStatus};
@@ -8,7 +8,7 @@ use crate::document::{Problem, TestStatus, TestSuite};
 /// Renders the test suites of a command. Characters that XML forbids are removed.
 pub(crate) fn render(command: &str, suites: Vec<TestSuite>) -> Result<String, SerializeError> {
     let mut report = Report::new(format!("fencepost {command}"));
-    report.time = suites.iter().map(|it| it.elapsed).sum();
+    report.time = suites.iter().map(|suite| suite.elapsed).sum();
     report.add_test_suites(suites.into_iter().map(test_suite));
     Ok(escape::document(&report.to_string()?))
 }

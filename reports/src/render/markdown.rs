@@ -1,4 +1,7 @@
-//! GitHub-flavoured Markdown.
+//! Renders a document's blocks as GitHub-flavoured Markdown.
+//!
+//! Layouts that Markdown lacks become plain tables, lists or sections, and figures are left out. Text is escaped, so
+//! that it can neither add markup nor mention a user.
 
 use fencepost_scenarios::escape;
 
@@ -9,39 +12,41 @@ pub(crate) fn render(blocks: &[Block], level: usize) -> String {
     joined(blocks, level, "\n\n") + "\n"
 }
 
+/// Renders blocks beneath a heading of this level, and joins those that are not empty.
 fn joined(blocks: &[Block], level: usize, separator: &str) -> String {
-    Vec::from_iter(blocks.iter().map(|it| block(it, level)).filter(|it| !it.is_empty())).join(separator)
+    let rendered = blocks.iter().map(|child| block(child, level));
+    Vec::from_iter(rendered.filter(|text| !text.is_empty())).join(separator)
 }
 
 fn block(block: &Block, level: usize) -> String {
     match block {
         Block::Title(text) => heading(level, text),
-        Block::Section(it) => section(it, level),
+        Block::Section(content) => section(content, level),
         Block::Paragraph { lead, text } if lead.text.is_empty() => escaped(text),
         Block::Paragraph { lead, text } => {
             format!("**{}** {}", escaped(&lead.text), escaped(text)).trim_end().to_owned()
         }
         Block::Line(parts, blocks) => {
-            let text = Block::text(String::from_iter(parts.iter().map(|it| &*it.text)));
+            let text = Block::text(String::from_iter(parts.iter().map(|part| &*part.text)));
             list(false, &[[&[text], &blocks[..]].concat()])
         }
         Block::Command(command) => code("sh", command),
         Block::Note(text) => escaped(text),
         Block::List { is_numbered, items } => list(*is_numbered, items),
         Block::Terms(terms) => list(false, &Vec::from_iter(terms.iter().filter_map(term))),
-        Block::Table(it) => {
-            let rows = it.rows.iter().flat_map(|row| {
+        Block::Table(content) => {
+            let rows = content.rows.iter().flat_map(|row| {
                 let cells = Vec::from_iter(row.cells.iter().map(|cell| &cell.text));
                 row.heading.iter().map(|heading| vec![heading]).chain([cells])
             });
-            table(&it.header, rows)
+            table(&content.header, rows)
         }
         Block::Catalogue(groups) => render(&Vec::from_iter(groups.iter().map(Block::plain_catalogue)), level),
         Block::Grid(grid) => self::block(&grid.flattened(), level),
         Block::Narrative(steps) => self::block(&Block::plain_steps(steps), level),
         Block::Checks(groups) => {
             let group = |(title, rows): &(&str, Vec<CheckRow>)| {
-                let rows = rows.iter().map(|it| [&it.result.text, it.name, &it.text]);
+                let rows = rows.iter().map(|row| [&row.result.text, row.name, &row.text]);
                 heading(level + 1, title) + "\n\n" + &table(&["result", "check", "property or reason"], rows)
             };
             Vec::from_iter(groups.iter().map(group)).join("\n\n")
@@ -57,7 +62,7 @@ fn block(block: &Block, level: usize) -> String {
             section(&Section::new(summary, about.into_iter().chain(blocks.clone()).collect()), level)
         }
         Block::Tabs { sections, .. } => {
-            Vec::from_iter(sections.iter().map(|(_, it)| section(it, level))).join("\n\n")
+            Vec::from_iter(sections.iter().map(|(_, panel)| section(panel, level))).join("\n\n")
         }
         Block::Columns(blocks) => joined(blocks, level, "\n\n"),
         Block::Figure(_) | Block::Gap => String::new(),
@@ -90,7 +95,7 @@ fn table<R: IntoIterator<Item: AsRef<str>>>(
     rows: impl IntoIterator<Item = R>,
 ) -> String {
     fn line(cells: impl IntoIterator<Item: AsRef<str>>) -> String {
-        format!("| {} |", Vec::from_iter(cells.into_iter().map(|it| escaped(it.as_ref()))).join(" | "))
+        format!("| {} |", Vec::from_iter(cells.into_iter().map(|cell| escaped(cell.as_ref()))).join(" | "))
     }
     let rule = format!("|{}", "---|".repeat(header.len()));
     Vec::from_iter([line(header), rule].into_iter().chain(rows.into_iter().map(line))).join("\n")
@@ -98,13 +103,14 @@ fn table<R: IntoIterator<Item: AsRef<str>>>(
 
 fn code(language: &str, text: &str) -> String {
     // Only a fence that is longer than every run of backticks in the code cannot be closed by it.
-    let longest_run = text.split(|it| it != '`').map(str::len).max().unwrap_or(0);
+    let longest_run = text.split(|letter| letter != '`').map(str::len).max().unwrap_or(0);
     let fence = "`".repeat(longest_run.max(2) + 1);
     format!("{fence}{language}\n{}\n{fence}", text.trim_end_matches('\n'))
 }
 
+/// Renders a list. The further lines of an item are indented by its marker's width, which keeps them in the item.
 fn list(is_numbered: bool, items: &[Vec<Block>]) -> String {
-    let has_code = items.iter().flatten().any(|it| matches!(it, Block::Code { .. }));
+    let has_code = items.iter().flatten().any(|block| matches!(block, Block::Code { .. }));
     let separator = if is_numbered || has_code { "\n\n" } else { "\n" };
     let item = |(number, blocks): (usize, &Vec<Block>)| {
         let marker = if is_numbered { format!("{number}. ") } else { "- ".to_owned() };
@@ -124,7 +130,9 @@ fn escaped(text: &str) -> String {
             '>' => safe += "&gt;",
             '&' => safe += "&amp;",
             // Only at the start of a word do these begin emphasis, or notify the user of that name.
-            '_' | '@' if safe.ends_with(|it: char| it.is_ascii_alphanumeric()) => safe.push(letter),
+            '_' | '@' if safe.ends_with(|previous: char| previous.is_ascii_alphanumeric()) => {
+                safe.push(letter)
+            }
             '@' => safe += "&#64;",
             _ if r"\`*_[]|#~$".contains(letter) => safe.extend(['\\', letter]),
             _ => safe.push(letter),

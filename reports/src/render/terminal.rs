@@ -1,4 +1,6 @@
-//! Text for a terminal, wrapped to its width. Commands and code are never wrapped, so that they can be copied.
+//! Renders a document's blocks as text for a terminal, wrapped to its width.
+//!
+//! Commands and code must survive being copied. Code is never wrapped, and a command only with shell continuations.
 
 mod grid;
 mod narrative;
@@ -31,6 +33,7 @@ pub(crate) fn entries(blocks: &[Block], width: usize, colour: bool) -> Vec<Strin
     screen.lines.iter().map(|line| line.replace('\u{a0}', " ") + "\n").collect()
 }
 
+/// The output under construction. Its methods take a `margin`: the spaces with which each of their lines begins.
 struct Screen {
     width: usize,
     paint: Paint,
@@ -57,7 +60,7 @@ impl Screen {
                 self.lines.push(self.wrap(format!("{lead} {text}").trim(), margin, margin));
             }
             Block::Line(parts, blocks) => {
-                let text = String::from_iter(parts.iter().map(|it| paint.label(it)));
+                let text = String::from_iter(parts.iter().map(|part| paint.label(part)));
                 // A continuation must not look like the first of the blocks.
                 let hanging = if blocks.is_empty() { inner.clone() } else { format!("{inner}  ") };
                 self.lines.push(self.wrap(&text, margin, &hanging));
@@ -77,7 +80,7 @@ impl Screen {
             }
             Block::Catalogue(groups) => self.catalogue(groups),
             Block::Table(table) => self.table(table, margin),
-            Block::Grid(it) => self.lines.extend(grid::lines(it, self.width, paint)),
+            Block::Grid(content) => self.lines.extend(grid::lines(content, self.width, paint)),
             Block::Narrative(steps) => self.lines.extend(narrative::entries(steps, self.width, paint)),
             Block::Checks(groups) => self.checks(groups),
             Block::Steps(rows) => self.lines.extend(steps(rows, self.width)),
@@ -94,7 +97,9 @@ impl Screen {
             Block::Details { summary, blocks, .. } => {
                 self.section(&Section::new(summary, blocks.clone()), margin)
             }
-            Block::Tabs { sections, .. } => sections.iter().for_each(|(_, it)| self.section(it, margin)),
+            Block::Tabs { sections, .. } => {
+                sections.iter().for_each(|(_, panel)| self.section(panel, margin))
+            }
             Block::Columns(blocks) => self.blocks(blocks, margin),
             Block::Figure(_) => {}
             Block::Gap => self.lines.push(String::new()),
@@ -109,6 +114,7 @@ impl Screen {
         self.blocks(&section.blocks, &inner);
     }
 
+    /// Adds a label in a column of this width, with its sentences beside it.
     fn term(&mut self, (label, sentences): &Term, margin: &str, width: usize) {
         let indent = format!("{margin}{:width$}", "");
         let label = format!("{margin}{}", self.paint.strong(&format!("{label:width$}")));
@@ -117,8 +123,9 @@ impl Screen {
         }
     }
 
+    /// Adds groups of names with their descriptions, which start in one column across all groups.
     fn catalogue(&mut self, groups: &[(String, Vec<CatalogueEntry>)]) {
-        let names = groups.iter().flat_map(|(_, entries)| entries).map(|it| it.name.chars().count());
+        let names = groups.iter().flat_map(|(_, entries)| entries).map(|entry| entry.name.chars().count());
         let column = names.max().unwrap_or(0) + 2;
         let indent = " ".repeat(column + 2);
         let options = textwrap::Options::new(self.width.max(indent.len() + DESCRIPTION_WIDTH_MIN))
@@ -147,19 +154,20 @@ impl Screen {
         let lines = if fits { spacious } else { in_columns(table, 1, self.paint) };
         let headings = [&None].into_iter().chain(table.rows.iter().map(|row| &row.heading));
         for (heading, line) in headings.zip(lines) {
-            self.lines.extend(heading.as_ref().map(|it| format!("{margin}{}", self.paint.strong(it))));
+            self.lines.extend(heading.as_ref().map(|title| format!("{margin}{}", self.paint.strong(title))));
             self.lines.push(format!("{indent}{line}"));
         }
     }
 
+    /// Adds groups of checks, in columns for the result, the name and the text.
     fn checks(&mut self, groups: &[(&str, Vec<CheckRow>)]) {
         let all = || groups.iter().flat_map(|(_, rows)| rows);
-        let results = all().map(|it| it.result.text.len()).max().unwrap_or_default();
-        let names = all().map(|it| it.name.len()).max().unwrap_or_default();
+        let result_width = all().map(|row| row.result.text.len()).max().unwrap_or_default();
+        let name_width = all().map(|row| row.name.len()).max().unwrap_or_default();
         for (title, rows) in groups {
             self.block(&Block::Title((*title).to_owned()), "");
             for CheckRow { result, name, text, is_long, .. } in rows {
-                let start = format!("  {:results$} {name:names$} ", result.text);
+                let start = format!("  {:result_width$} {name:name_width$} ", result.text);
                 // A narrow terminal has no room for a third column.
                 let indent =
                     if *is_long || self.width < 2 * start.len() { CHECK_INDENT } else { start.len() };
@@ -193,7 +201,8 @@ pub fn command_lines(command: &str, width: usize) -> String {
     if command.contains('\'') || indent.len() + command.len() <= width {
         return format!("{indent}{command}\n");
     }
-    let (margin, mut parts) = (&command[..command.len() - command.trim_start().len()], command.split(" --"));
+    let margin = &command[..command.len() - command.trim_start().len()];
+    let mut parts = command.split(" --");
     let (mut text, mut line) = (String::new(), format!("{indent}{}", parts.next().unwrap_or_default()));
     for flag in parts {
         if line.len() + " --".len() + flag.len() + " \\".len() > width {
@@ -207,10 +216,11 @@ pub fn command_lines(command: &str, width: usize) -> String {
 
 /// Returns one entry per step, with the times and actors in columns.
 pub(crate) fn steps(steps: &[[String; 4]], width: usize) -> Vec<String> {
-    let column = |index: usize| steps.iter().map(|it| it[index].chars().count()).max().unwrap_or_default();
-    let (times, actors) = (column(0), column(1));
+    let column =
+        |index: usize| steps.iter().map(|step| step[index].chars().count()).max().unwrap_or_default();
+    let (time_width, actor_width) = (column(0), column(1));
     let line = |[time, actor, action, result]: &[String; 4]| {
-        let start = format!("    {time:>times$}  {actor:actors$}  ");
+        let start = format!("    {time:>time_width$}  {actor:actor_width$}  ");
         let text = if result.is_empty() { action.clone() } else { format!("{action} →\u{a0}{result}") };
         wrapped(&text, width, &start, &" ".repeat(start.chars().count() + 2))
     };

@@ -44,37 +44,39 @@ impl Columns {
     }
 }
 
+/// Lays out one step, as one or more lines that each end in a line break.
 fn line(step: &Step, columns: Columns, paint: Paint) -> String {
-    let Columns { time, actor, text: width, note } = columns;
+    let Columns { time, actor, text: width, note: note_width } = columns;
     let at = instant(step.time_ns);
-    let mut words =
+    let mut text_lines =
         wrapped(&step.text, width, "", if step.emphasis == Emphasis::Summary { "  " } else { "" });
     let mark = if step.emphasis == Emphasis::Harm { "!! " } else { "=> " };
-    let reason = |width| step.note.as_ref().map(|note| wrapped(note, width, mark, "   ")).unwrap_or_default();
-    let at_right = note.map(reason).unwrap_or_default();
-    let below = if note.is_none() { reason(width) } else { Vec::new() };
-    if words.is_empty() {
-        words.push(String::new());
+    let note_lines =
+        |width| step.note.as_ref().map(|note| wrapped(note, width, mark, "   ")).unwrap_or_default();
+    let at_right = note_width.map(note_lines).unwrap_or_default();
+    let below = if note_width.is_none() { note_lines(width) } else { Vec::new() };
+    if text_lines.is_empty() {
+        text_lines.push(String::new());
     }
-    let rows = words.len().max(at_right.len());
+    let rows = text_lines.len().max(at_right.len());
     let mut lines = String::new();
     for row in 0..rows {
         let (time_cell, actor_cell) = if row == 0 { (at.as_str(), step.actor.as_str()) } else { ("", "") };
-        let cell = words.get(row).map(String::as_str).unwrap_or_default();
+        let cell = text_lines.get(row).map(String::as_str).unwrap_or_default();
         let mut out = format!("{GAP}{time_cell:>time$}{GAP}{actor_cell}");
         out += &" ".repeat(actor - display_width(actor_cell) + GAP.len());
         out += &in_style(cell, step.emphasis, paint);
-        if let Some(reason) = at_right.get(row) {
+        if let Some(note_line) = at_right.get(row) {
             out += &" ".repeat(width.saturating_sub(display_width(cell)));
             out += GAP;
-            out += &note_in_style(reason, step.emphasis, paint);
+            out += &note_in_style(note_line, step.emphasis, paint);
         }
         lines += out.trim_end();
         lines.push('\n');
     }
     let indent = " ".repeat(time + actor + 3 * GAP.len());
-    for reason in below {
-        lines += &format!("{indent}{}\n", note_in_style(&reason, step.emphasis, paint));
+    for note_line in below {
+        lines += &format!("{indent}{}\n", note_in_style(&note_line, step.emphasis, paint));
     }
     lines
 }

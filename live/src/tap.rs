@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use crate::process::lock;
 use crate::wire::{Access, Answer, Decoder, Request, Response, Role, Snapshot, Wire};
 use view::View;
-pub(crate) use view::{Change, Effect};
+pub(crate) use view::{Effect, RecordChange};
 
 /// The time after which a request without a response loses its turn.
 const TURN: Duration = Duration::from_secs(2);
@@ -99,7 +99,7 @@ pub(crate) trait Observer: Send + Sync {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Traffic {
     pub(crate) exchanges: Vec<Exchange>,
-    pub(crate) changes: Vec<Change>,
+    pub(crate) changes: Vec<RecordChange>,
     /// Whether a read of the state has failed, so that changes may be missing.
     pub(crate) has_gap: bool,
 }

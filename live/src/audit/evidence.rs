@@ -22,7 +22,7 @@ use super::log::{A, Call, Completion, LeaderEvent, Log, Mark, Phase, TimedMark, 
 use super::profile::Profile;
 use crate::adapter::{Event, RequestOutcome};
 use crate::process::printable;
-use crate::tap::{Change, Effect, Exchange, Interference};
+use crate::tap::{Effect, Exchange, Interference, RecordChange};
 use crate::wire;
 
 /// The number of steps that are kept from the start of a long proof, which shows the setup and the fault.
@@ -75,7 +75,7 @@ pub(super) fn proof(log: &Log, profile: &Profile, finding: &Finding) -> Vec<Step
                 && is_near
                 && log.phase(other) == log.phase(exchange)
         });
-        let is_routine = |change: &Change| {
+        let is_routine = |change: &RecordChange| {
             change.effect == Effect::Extended
                 && change.owner == Some(exchange.client)
                 && change.remaining.is_some()
@@ -210,7 +210,7 @@ impl Writer<'_> {
     }
 
     /// Returns the changes of the lock that the exchange with this index has made.
-    fn changes(&self, exchange: usize) -> impl Iterator<Item = &Change> {
+    fn changes(&self, exchange: usize) -> impl Iterator<Item = &RecordChange> {
         let changes = self.log.traffic.changes.iter();
         changes.filter(move |change| change.by == Some(exchange) && self.profile.is_lock(self.log, change))
     }
@@ -234,7 +234,7 @@ impl Writer<'_> {
         // A new record reads "takes the lock", which is wrong for one that only a renewal or release creates.
         let is_granting = matches!(self.log.phase(exchange), Some(Phase::Acquire | Phase::Campaign));
         let is_usual =
-            |change: &Change| self.profile.granted_records.contains(&self.log.pattern(&change.name));
+            |change: &RecordChange| self.profile.granted_records.contains(&self.log.pattern(&change.name));
         for change in self
             .changes(index)
             .filter(|change| change.effect != Effect::Created || is_granting || is_usual(change))
@@ -249,7 +249,7 @@ impl Writer<'_> {
 
     /// Returns a step for a client's record that has disappeared without a request, and `None` for other
     /// changes.
-    fn lapse(&self, change: &Change) -> Option<Step> {
+    fn lapse(&self, change: &RecordChange) -> Option<Step> {
         let verb = match change.effect {
             Effect::Expired => "has expired",
             Effect::Deleted => "is gone",
@@ -341,7 +341,7 @@ impl Writer<'_> {
 }
 
 /// Words a change from the view of its author, as in "deletes B's lock".
-fn describe(change: &Change, author: usize) -> String {
+fn describe(change: &RecordChange, author: usize) -> String {
     let verb = match change.effect {
         Effect::Created => return "takes the lock".to_owned(),
         Effect::Overwritten => "overwrites",

@@ -29,7 +29,7 @@ use super::experiment::{Usage, owner_check};
 use super::finding::{Finding, Observations, span};
 use super::log::{A, B, Log, Mark, Phase, Tenure, name};
 use super::profile::Profile;
-use crate::tap::{Change, Exchange, Interference};
+use crate::tap::{Exchange, Interference, RecordChange};
 
 /// Adds a log's findings, and the checks that it has tested, to `observations`. A defect is reported once,
 /// under its cause, and not again under each of its consequences.
@@ -102,11 +102,11 @@ struct TokenGrant<'a> {
 
 impl Judge<'_> {
     /// Returns the exchange that made a change, or `None` if the server did.
-    fn exchange(&self, change: &Change) -> Option<&Exchange> {
+    fn exchange(&self, change: &RecordChange) -> Option<&Exchange> {
         Some(&self.log.traffic.exchanges[change.by?])
     }
 
-    fn lock_changes(&self) -> impl DoubleEndedIterator<Item = &Change> {
+    fn lock_changes(&self) -> impl DoubleEndedIterator<Item = &RecordChange> {
         self.log.traffic.changes.iter().filter(|change| self.profile.is_lock(self.log, change))
     }
 
@@ -119,7 +119,7 @@ impl Judge<'_> {
         let delivered_in_call = |exchange: &Exchange| {
             exchange.delivered.filter(|time| (tenure.invoked..tenure.granted).contains(time))
         };
-        let times_of_write = |write: &Change| {
+        let times_of_write = |write: &RecordChange| {
             let exchange = self.exchange(write).filter(is_own)?;
             Some(GrantTimes { earliest: delivered_in_call(exchange)?, latest: write.seen })
         };

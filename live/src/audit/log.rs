@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use crate::adapter::{Event, Grant, RequestOutcome};
-use crate::tap::{Change, Effect, Exchange, Traffic};
+use crate::tap::{Effect, Exchange, RecordChange, Traffic};
 
 /// The client that suffers the fault.
 pub(super) const A: usize = 0;
@@ -287,7 +287,7 @@ impl Log {
     }
 
     /// Returns the client whose request made a change, or `None` if the server did, as in an expiry.
-    pub(super) fn author(&self, change: &Change) -> Option<usize> {
+    pub(super) fn author(&self, change: &RecordChange) -> Option<usize> {
         Some(self.traffic.exchanges[change.by?].client)
     }
 

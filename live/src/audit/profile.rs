@@ -21,7 +21,7 @@ use super::log::{A, B, Log, Phase};
 use super::timing::Ratio;
 use crate::adapter::{Event, Ready};
 use crate::server::Kind;
-use crate::tap::{Change, Effect, Exchange};
+use crate::tap::{Effect, Exchange, RecordChange};
 use crate::wire::{Access, Request, is_row_lock};
 
 /// The interval between attempts that the audit asks for.
@@ -149,7 +149,7 @@ impl Profile {
     }
 
     /// Returns `true` if the changed record is part of the lock, and not an auxiliary one such as a counter.
-    pub(super) fn is_lock(&self, log: &Log, change: &Change) -> bool {
+    pub(super) fn is_lock(&self, log: &Log, change: &RecordChange) -> bool {
         self.auxiliary_records.is_empty() || !self.auxiliary_records.contains(&log.pattern(&change.name))
     }
 
@@ -369,7 +369,7 @@ impl Profile {
 
 /// Returns the exchanges that have deleted or overwritten a record of A.
 fn removals(log: &Log) -> impl Iterator<Item = &Exchange> {
-    let removes = |change: &&Change| {
+    let removes = |change: &&RecordChange| {
         change.owner == Some(A) && matches!(change.effect, Effect::Deleted | Effect::Overwritten)
     };
     log.traffic.changes.iter().filter(removes).filter_map(|change| Some(&log.traffic.exchanges[change.by?]))

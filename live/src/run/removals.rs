@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use fencepost_checker::history::{By, End, EndCause, Entry, Event, F, Hold, LockId, NodeId, Op, WorkerId};
 
-use crate::tap::{Change, Effect, Traffic};
+use crate::tap::{Effect, RecordChange, Traffic};
 
 /// A change that one client made on a server, in the terms of a history.
 #[derive(Clone, Debug)]
@@ -23,7 +23,7 @@ pub(super) struct Write {
 
 /// Lists the clients' changes. The first client of the run has the index `offset` in the cluster.
 pub(super) fn writes(traffic: &Traffic, offset: usize, time_ns: impl Fn(Instant) -> u64) -> Vec<Write> {
-    let write = |change: &Change| {
+    let write = |change: &RecordChange| {
         Some(Write {
             time_ns: time_ns(change.seen),
             server: NodeId(change.node as u32),

@@ -13,7 +13,7 @@ const DEADLINE_ERROR_MS: u64 = 5;
 
 /// A change of one record.
 #[derive(Clone, Debug)]
-pub(crate) struct Change {
+pub(crate) struct RecordChange {
     /// The time by which it had happened.
     pub(crate) seen: Instant,
     pub(crate) node: usize,
@@ -71,14 +71,23 @@ impl View {
         started: Instant,
         by: Option<usize>,
         exchanges: &[Exchange],
-    ) -> Vec<Change> {
+    ) -> Vec<RecordChange> {
         let (seen, mut changes) = (Instant::now(), Vec::new());
         let author = by.map(|index| exchanges[index].client);
         let written = by.and_then(|index| exchanges[index].delivered).unwrap_or(started);
         let mut note = |name: &str, effect, by, old: Option<&Tracked>| {
             let (owner, written) = old.map_or((None, written), |old| (old.owner, old.written));
             let remaining = snapshot.get(name).and_then(|record| record.remaining);
-            changes.push(Change { seen, node, name: name.to_owned(), effect, by, owner, written, remaining });
+            changes.push(RecordChange {
+                seen,
+                node,
+                name: name.to_owned(),
+                effect,
+                by,
+                owner,
+                written,
+                remaining,
+            });
         };
         let mut previous = std::mem::take(&mut self.0);
         previous.retain(|name, old| {

@@ -13,12 +13,12 @@ use super::Judge;
 use crate::audit::experiment::owner_check;
 use crate::audit::finding::Finding;
 use crate::audit::log::{A, Mark, Phase, Tenure, name};
-use crate::tap::{Change, Effect, Exchange};
+use crate::tap::{Effect, Exchange, RecordChange};
 use crate::wire::is_row_lock;
 
 impl Judge<'_> {
     /// Returns a finding if a request changed the lock of a holder whose lease had not ended.
-    pub(super) fn intrusion(&self, change: &Change) -> Option<Finding> {
+    pub(super) fn intrusion(&self, change: &RecordChange) -> Option<Finding> {
         let exchange = self.exchange(change).filter(|_| self.profile.is_lock(self.log, change))?;
         let victim = self.rival(exchange.client, change.seen, Some(change.written))?;
         let phase = self.profile.phase(self.log, exchange)?;
@@ -37,7 +37,7 @@ impl Judge<'_> {
         let mut explanation = format!("{intruder}'s {} {verb} the lock that {victim} holds.", phase.name());
         // If the lock has several records, naming this one lets its author judge whether it is a mere
         // counter.
-        let is_other_record = |other: &Change| {
+        let is_other_record = |other: &RecordChange| {
             other.name != change.name && other.seen > self.log.started && !is_row_lock(&other.name)
         };
         if change.effect == Effect::Overwritten && self.lock_changes().any(is_other_record) {
@@ -48,7 +48,7 @@ impl Judge<'_> {
 
     /// Returns `true` if a holder kept its lock although another client wrote its record, such as a row that
     /// also counts waiters.
-    fn is_unharmed(&self, holder: &Tenure, write: &Change) -> bool {
+    fn is_unharmed(&self, holder: &Tenure, write: &RecordChange) -> bool {
         let mut rivals = self.tenures.iter().filter(|rival| {
             rival.client != holder.client && rival.granted > write.seen && holder.covers(rival.granted)
         });
@@ -84,9 +84,9 @@ impl Judge<'_> {
 
     /// Returns `true` if the changed record belongs to a tenure's lock. One that only a waiter or a renewal
     /// writes does not, since a grant excludes others without it.
-    pub(super) fn is_part_of(&self, tenure: &Tenure, change: &Change) -> bool {
+    pub(super) fn is_part_of(&self, tenure: &Tenure, change: &RecordChange) -> bool {
         let usual = &self.profile.granted_records - &self.profile.auxiliary_records;
-        let is_by_acquire = |write: &&Change| {
+        let is_by_acquire = |write: &&RecordChange| {
             self.log.author(write) == Some(tenure.client)
                 && (tenure.invoked..tenure.granted).contains(&write.seen)
         };

@@ -11,7 +11,7 @@ use fencepost_scenarios::audit::Check;
 use super::Judge;
 use crate::audit::finding::Finding;
 use crate::audit::log::{A, B, Phase, Tenure};
-use crate::tap::{Change, Exchange};
+use crate::tap::{Exchange, RecordChange};
 
 /// A whole tenure of B within one of A.
 pub(super) struct Interruption<'a> {
@@ -47,11 +47,11 @@ impl Judge<'_> {
         let mut writes = self.lock_changes().filter(|change| change.effect.is_write());
         // Only a server on which A had the lock counts. An acquire that returned at a quorum may reach its
         // other servers only after a pause.
-        let was_held = |write: &Change| {
+        let was_held = |write: &RecordChange| {
             self.lock_changes()
                 .any(|change| change.node == write.node && change.owner == Some(A) && change.seen < since)
         };
-        let is_retaken = |write: &&Change| {
+        let is_retaken = |write: &&RecordChange| {
             write.seen > since
                 && tenure.covers(write.seen)
                 && was_held(write)

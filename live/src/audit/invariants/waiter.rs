@@ -6,7 +6,7 @@
 
 use super::Judge;
 use crate::audit::log::{Phase, Tenure};
-use crate::tap::{Change, Effect, Exchange};
+use crate::tap::{Effect, Exchange, RecordChange};
 use crate::wire::{Access, Request, Role};
 
 impl Judge<'_> {
@@ -48,13 +48,14 @@ impl Judge<'_> {
         };
         let changes =
             || self.lock_changes().filter(|change| (waiter.invoked..waiter.granted).contains(&change.seen));
-        let is_gone = |change: &Change| matches!(change.effect, Effect::Expired | Effect::Deleted);
+        let is_gone = |change: &RecordChange| matches!(change.effect, Effect::Expired | Effect::Deleted);
         let Some(freed) = changes().find(|change| is_gone(change) && change.owner == Some(rival.client))
         else {
             return false;
         };
-        let is_own =
-            |change: &&Change| self.exchange(change).is_some_and(|exchange| exchange.client == waiter.client);
+        let is_own = |change: &&RecordChange| {
+            self.exchange(change).is_some_and(|exchange| exchange.client == waiter.client)
+        };
         // The records that the waiter has created are its place in the queue.
         let mut places =
             changes().filter(|change| change.effect == Effect::Created).filter(is_own).peekable();

@@ -12,7 +12,7 @@ use crate::audit::finding::span;
 use crate::audit::log::{A, B, Caller, Log};
 use crate::audit::timing::{ASSUMED_RENEWAL_PERIOD, PAST_RENEWAL, Ratio};
 use crate::audit::trial::{Abort, Step, Trial};
-use crate::tap::{Change, Effect};
+use crate::tap::{Effect, RecordChange};
 use crate::testbed::POLL;
 
 /// The time, in leases, within which `check` must report a loss. It exceeds a lease, so that a client may
@@ -97,8 +97,8 @@ pub(super) fn lock_is_freed(trial: &mut Trial<'_>, check: Check) -> Step<bool> {
     }
     let (log, blocked) =
         (trial.current_log(), format!("B cannot acquire the lock for {}", span(started.elapsed())));
-    let author = |change: &Change| log.author(change);
-    let is_recent = |change: &Change| change.seen.elapsed() < trial.profile.lifetime();
+    let author = |change: &RecordChange| log.author(change);
+    let is_recent = |change: &RecordChange| change.seen.elapsed() < trial.profile.lifetime();
     match remaining_lock(trial, &log) {
         Some(last) if is_recent(last) && author(last) == Some(A) => {
             trial.fail_after_waiting(
@@ -168,9 +168,9 @@ pub(super) fn keeps_renewing(trial: &mut Trial<'_>, check: Check) -> Step<bool> 
 }
 
 /// Returns the latest change of a lock that is still on a server.
-fn remaining_lock<'a>(trial: &Trial<'_>, log: &'a Log) -> Option<&'a Change> {
+fn remaining_lock<'a>(trial: &Trial<'_>, log: &'a Log) -> Option<&'a RecordChange> {
     let changes = &log.traffic.changes;
-    let is_last = |(index, change): &(usize, &Change)| {
+    let is_last = |(index, change): &(usize, &RecordChange)| {
         changes[index + 1..].iter().all(|later| (later.node, &later.name) != (change.node, &change.name))
     };
     let mut last = changes.iter().enumerate().rev().filter(is_last).map(|(_, change)| change);

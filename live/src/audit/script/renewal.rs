@@ -17,7 +17,7 @@ use crate::audit::log::{A, B, Log, Mark, Phase};
 use crate::audit::profile::{Profile, Target, trace};
 use crate::audit::timing::{ASSUMED_RENEWAL_PERIOD, PAST_EXPIRY, Ratio, SHORT_ACQUIRE, VISIBLE_EXTENSION};
 use crate::audit::trial::{Abort, Step, Trial};
-use crate::tap::{Change, Exchange, Interference};
+use crate::tap::{Exchange, Interference, RecordChange};
 use crate::testbed::POLL;
 use crate::wire::{Access, Answer, Request};
 
@@ -109,8 +109,9 @@ fn judge_lapse(trial: &mut Trial<'_>, held: Instant) {
 fn intent(log: &Log, profile: &Profile, exchange: &Exchange, held: Instant) -> Intent {
     let changes = || log.traffic.changes.iter();
     let granted = || changes().filter(|change| change.seen < held && profile.is_lock(log, change));
-    let is_own =
-        |change: &&Change| change.by.is_some_and(|by| std::ptr::eq(&log.traffic.exchanges[by], exchange));
+    let is_own = |change: &&RecordChange| {
+        change.by.is_some_and(|by| std::ptr::eq(&log.traffic.exchanges[by], exchange))
+    };
     let (to_lock, beside): (Vec<_>, Vec<_>) =
         changes().filter(is_own).partition(|own| granted().any(|change| change.name == own.name));
     // The lock's hash or table can hold other things too, such as the job's progress.

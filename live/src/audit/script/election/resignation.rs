@@ -18,7 +18,7 @@ use crate::audit::script::faults::{FAN_OUT, arm, wait_for_fault};
 use crate::audit::timing::Ratio;
 use crate::audit::trial::{Abort, Step};
 use crate::process::lock;
-use crate::tap::{Change, Effect, Interference, Traffic};
+use crate::tap::{Effect, Interference, RecordChange, Traffic};
 
 /// The length of A's term without a fault, in leases. It takes renewals to last that long, and the trace
 /// lists them.
@@ -39,7 +39,7 @@ const RETURNS: usize = 3;
 
 /// A candidate's change to a record that the current leader has written.
 struct Intrusion {
-    change: Change,
+    change: RecordChange,
     intruder: usize,
     leader: usize,
     is_resignation: bool,
@@ -144,7 +144,7 @@ impl Election<'_, '_> {
     /// led.
     fn intrusions(&self) -> Vec<Intrusion> {
         let foreign = |traffic: &Traffic| {
-            let is_harmful = |change: &&Change| {
+            let is_harmful = |change: &&RecordChange| {
                 matches!(change.effect, Effect::Deleted | Effect::Overwritten | Effect::Shortened)
             };
             traffic

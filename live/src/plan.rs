@@ -62,19 +62,21 @@ impl Plan {
         let mut omitted = Vec::new();
         let faults = faults::select(scenario, &subject, &mut omitted)?;
         premise::check(scenario, &subject, &mut omitted)?;
-        let own = scenario.rescaled(model, &[], &faults, |span| span);
-        let values = parameters::adapt(&own, &subject, &mut omitted)?;
-        let unscaled = own.rescaled(model, &values, &faults, |span| span);
+        // `rescaled` with the identity only selects the lock, the faults and the values.
+        let selected = scenario.rescaled(model, &[], &faults, |span| span);
+        let values = parameters::adapt(&selected, &subject, &mut omitted)?;
+        let unscaled = selected.rescaled(model, &values, &faults, |span| span);
         let scale = Scale::choose(&unscaled, &subject, lease)?;
         let mut scenario = scale.apply(&unscaled, subject.server);
-        if filter.workloads.is_empty() && scenario.workloads.iter().any(|it| is_supported(it)) {
-            let others = scenario.workloads.extract_if(.., |it| !is_supported(it));
-            omitted.extend(others.map(|it| format!("workload {} (simulated only)", it.name)));
+        // Workloads that the user has named are not omitted: `select` refuses them.
+        if filter.workloads.is_empty() && scenario.workloads.iter().any(|workload| is_supported(workload)) {
+            let others = scenario.workloads.extract_if(.., |workload| !is_supported(workload));
+            omitted.extend(others.map(|workload| format!("workload {} (simulated only)", workload.name)));
         }
 
         let filter = RowFilter { locks: Vec::new(), ..filter.clone() };
         let plan = Plan { subject, scenario, unscaled, scale, lease, filter, omitted };
-        // Only the control shows whether the client has tokens.
+        // Checks the rows before anything starts. Tokens are assumed, since only the control run shows them.
         plan.select(LockInfo { tokens: true, ..*model })?;
         Ok(plan)
     }
@@ -83,9 +85,14 @@ impl Plan {
     pub fn servers_for(scenario: &Scenario) -> Vec<(&'static str, bool)> {
         let can_run = |server| {
             let subject = Subject::command("", server);
-            subject.and_then(|it| Plan::new(scenario, it, &RowFilter::default(), None)).is_ok()
+            subject.and_then(|subject| Plan::new(scenario, subject, &RowFilter::default(), None)).is_ok()
         };
-        Kind::ALL.into_iter().map(Kind::name).chain(["none"]).map(|it| (it, can_run(it))).collect()
+        Kind::ALL
+            .into_iter()
+            .map(Kind::name)
+            .chain(["none"])
+            .map(|server| (server, can_run(server)))
+            .collect()
     }
 
     /// Returns the simulated lock that stands in for the client.
@@ -108,7 +115,7 @@ impl Plan {
         Ok((scenario, selection))
     }
 
-    /// Returns `true` if no fault touches a server or a link, so that all runs can use one cluster.
+    /// Returns `true` if no fault touches a server or a link to one, so that all runs can use one cluster.
     pub(crate) fn shares_servers(&self) -> bool {
         self.scenario.faults.iter().all(faults::is_client_side)
     }
@@ -116,11 +123,11 @@ impl Plan {
     /// Returns `true` if runs read the lock's state around each request. That would distort a run if a server could
     /// stall or lose the read, or if requests waited in a server's queue.
     pub(crate) fn is_tapped(&self) -> bool {
-        let spares_servers = self.scenario.faults.iter().all(|it| is_client(&it.target));
+        let spares_servers = self.scenario.faults.iter().all(|fault| is_client(&fault.target));
         self.subject.uses_redis() && spares_servers
     }
 
-    /// Returns the lease of the control, which need not outlast an election.
+    /// Returns the lease of the control run. That run has no faults, so its lease need not outlast an election.
     pub(crate) fn control_lease(&self) -> Duration {
         self.lease.unwrap_or(self.scale.lease().min(scale::LEASE_MAX))
     }
@@ -139,7 +146,7 @@ impl Plan {
     /// Returns the configuration of the servers, or `None` if there are none.
     pub(crate) fn server_config(&self, clients: usize) -> Option<Config> {
         let mut config = Config::new(self.subject.server?, clients);
-        let choice = |name| self.scenario.parameters.get(name).map_or("", |it| &it.written);
+        let choice = |name| self.scenario.parameters.get(name).map_or("", |parameter| &parameter.written);
         config.persistence = match choice("redis_persistence") {
             "everysec" => Persistence::EverySec,
             "always" => Persistence::Always,
@@ -150,11 +157,12 @@ impl Plan {
         config.node_timeout = self.duration("cluster_node_timeout");
         config.requires_full_coverage = choice("cluster_require_full_coverage") != "no";
         config.clock_steps =
-            self.scenario.faults.iter().any(|it| matches!(it.what, FaultKind::ClockStep { .. }));
+            self.scenario.faults.iter().any(|fault| matches!(fault.what, FaultKind::ClockStep { .. }));
         Some(config)
     }
 }
 
+/// Returns `true` if real workers can run the workload: each does its jobs in sequence, and none is a leader.
 fn is_supported(workload: &WorkloadInfo) -> bool {
     workload.pace == Pace::OneAfterTheOther && !workload.elects_leader()
 }
@@ -169,6 +177,7 @@ fn sample(scenario: &Scenario) -> RunConfig {
     scenario.run_config(plain_row(scenario.locks[0]), 0)
 }
 
+/// Converts nanoseconds to a duration, ignoring the sign.
 pub(crate) fn nanos(ns: i64) -> Duration {
     Duration::from_nanos(ns.unsigned_abs())
 }

@@ -52,14 +52,17 @@ impl From<process::Error> for Halt {
     }
 }
 
+/// The result of a thread's action. `?` unwinds the thread when it must stop.
 type Step<T = ()> = Result<T, Halt>;
 
+/// The context that all threads of a run share.
 struct Run<'a> {
     testbed: &'a Testbed<'a>,
     config: &'a RunConfig,
     /// The servers, the ledger and the clients, in the order of their IDs in the history.
     nodes: Vec<(Node, String)>,
     state: Mutex<State>,
+    /// Signals a change of `state`.
     changed: Condvar,
 }
 
@@ -74,11 +77,12 @@ pub(crate) fn record(
     let servers = (0..).map(Node::Server).zip(subject.server_names());
     let workers = (0..clients).map(|client| (Node::Client(client), format!("client-{}", client + 1)));
     let (plan, offset) = (testbed.plan, testbed.pool.offset);
+    // On servers that other runs share, the tap reads only the keys of this run's lock.
     let own_keys = plan.shares_servers().then_some(testbed.lock.as_str());
     let tap = testbed
         .cluster
         .filter(|_| plan.is_tapped())
-        .and_then(|it| it.tap(offset..offset + clients, own_keys));
+        .and_then(|cluster| cluster.tap(offset..offset + clients, own_keys));
     let run = &Run {
         testbed,
         config,
@@ -105,7 +109,7 @@ pub(crate) fn record(
     testbed.cluster.map(|cluster| cluster.verify()).transpose()?;
     let mut entries = std::mem::take(&mut state.entries);
     let header = run.header(compact::schema_for(&entries));
-    deadlines::stop_at_once(&mut entries);
+    deadlines::move_losses_to_releases(&mut entries);
     deadlines::estimate(&header, &mut entries, expiry);
     if let Some(tap) = tap {
         let expiries =
@@ -128,7 +132,9 @@ impl Run<'_> {
             let next_delivery = ledger::deliver(self, &mut state, &mut ledger);
             if state.error.is_some() || is_cancelled() {
                 break RunEnd::Stopped;
-            } else if next_delivery.is_none() && state.clients.iter().all(|it| it.is_done || it.is_gone) {
+            } else if next_delivery.is_none()
+                && state.clients.iter().all(|client| client.is_done || client.is_gone)
+            {
                 break RunEnd::Quiescent;
             } else if state.started.elapsed() >= self.config.limit {
                 break RunEnd::TimeLimit;
@@ -137,6 +143,7 @@ impl Run<'_> {
             state = self.changed.wait_timeout(state, timeout).unwrap_or_else(PoisonError::into_inner).0;
         };
         state.is_over = true;
+        // An adapter that is still busy or paused cannot serve the next run.
         for client in 0..state.clients.len() {
             if !state.clients[client].is_done || !state.is_running(Node::Client(client)) {
                 self.testbed.pool.discard(client);
@@ -146,6 +153,7 @@ impl Run<'_> {
         end
     }
 
+    /// Keeps the first failure of any thread, which stops the run. One after the end of the run is ignored.
     fn report(&self, outcome: Step) {
         if let (Err(Halt::Failed(error)), Ok(mut state)) = (outcome, self.lock()) {
             state.error.get_or_insert(error);
@@ -169,8 +177,9 @@ impl Run<'_> {
         is_ready: impl Fn(&State) -> bool,
     ) -> Step<MutexGuard<'_, State>> {
         let started = Instant::now();
-        let waited =
-            self.changed.wait_timeout_while(lock(&self.state), timeout, |it| !it.is_over && !is_ready(it));
+        let waited = self
+            .changed
+            .wait_timeout_while(lock(&self.state), timeout, |state| !state.is_over && !is_ready(state));
         let (mut state, _) = waited.unwrap_or_else(PoisonError::into_inner);
         if state.is_over {
             return Err(Halt::Over);
@@ -185,7 +194,8 @@ impl Run<'_> {
     }
 
     fn id(&self, node: Node) -> history::NodeId {
-        history::NodeId(self.nodes.iter().position(|it| it.0 == node).expect("the node is in the run") as u32)
+        let index = self.nodes.iter().position(|(known, _)| *known == node).expect("the node is in the run");
+        history::NodeId(index as u32)
     }
 
     fn header(&self, schema: &str) -> Header {
@@ -217,7 +227,12 @@ impl Run<'_> {
         Header {
             schema: schema.to_owned(),
             nodes: self.nodes.iter().map(|(_, name)| name.clone()).collect(),
-            workers: self.nodes.iter().filter(|it| matches!(it.0, Node::Client(_))).map(worker).collect(),
+            workers: self
+                .nodes
+                .iter()
+                .filter(|(node, _)| matches!(node, Node::Client(_)))
+                .map(worker)
+                .collect(),
             locks: vec![lock],
             resources: vec![ledger],
         }

@@ -20,10 +20,13 @@ pub(crate) const LEDGER: &str = "ledger";
 pub(crate) const STREAM: &str = "stream";
 
 const SERVER_ROLES: [&str; 6] = ["server", "primary", "leader", "replica", "sentinel", "shard"];
+/// The reason for refusing a step of a client's clock, by which [`select`] recognises that case.
 const CLIENT_CLOCK: &str = "only a server's clock can be stepped";
 
-/// Returns the subject's faults. A built-in scenario, which the user cannot edit, runs without a secondary step of a
-/// client's clock.
+/// Returns the faults that apply to the subject, or fails if one cannot be injected.
+///
+/// The user cannot edit a built-in scenario. It therefore runs without a step of a client's clock, provided that
+/// another fault precedes that step.
 pub(super) fn select(
     scenario: &Scenario,
     subject: &Subject,
@@ -52,6 +55,7 @@ pub(super) fn select(
     Ok(faults)
 }
 
+/// Returns the reason why a fault cannot be injected, if its kind, its targets or its trigger rule that out.
 fn check(fault: &Template, subject: &Subject) -> Result<(), String> {
     check_kind(fault, subject)?;
     if subject.server.is_none() && !is_client_side(fault) {
@@ -59,7 +63,9 @@ fn check(fault: &Template, subject: &Subject) -> Result<(), String> {
             "with --server none, Fencepost controls neither the service nor the links to it".to_owned()
         );
     }
-    for target in fault.what.other().filter(|it| !is_ledger(it)).into_iter().chain([&fault.target]) {
+    // The ledger can be the far end of a link, but not the target of a fault.
+    let far_end = fault.what.other().filter(|other| !is_ledger(other));
+    for target in far_end.into_iter().chain([&fault.target]) {
         let is_server = match target {
             Target::Node(name) => subject.server_names().contains(name),
             Target::Role(role) | Target::Some { role, .. } => SERVER_ROLES.contains(&role.as_str()),
@@ -73,7 +79,9 @@ fn check(fault: &Template, subject: &Subject) -> Result<(), String> {
     }
     can_strike(fault, plain_row(subject.model())).map_err(|why| why + ": select another --server")?;
     match &fault.when {
-        Trigger::Point { name, .. } if name != STREAM && CLIENTS.points.iter().all(|it| it.name != name) => {
+        Trigger::Point { name, .. }
+            if name != STREAM && CLIENTS.points.iter().all(|point| point.name != name) =>
+        {
             Err(format!(
                 "the point `{name}` is inside the library or server: use work, before-check or before-write"
             ))
@@ -92,7 +100,7 @@ fn check_kind(fault: &Template, subject: &Subject) -> Result<(), String> {
         ClockStep { .. } => subject
             .server
             .map_or(Ok(()), |kind| kind.check(server::Fault::ClockStep))
-            .map_err(|it| it.to_string()),
+            .map_err(|error| error.to_string()),
         HoldMessage { .. } if !is_client_side(fault) => {
             Err("the proxy sees bytes, not messages: hold a client's message to the ledger, or use `cut`"
                 .to_owned())
@@ -116,6 +124,7 @@ pub(super) fn is_client_side(fault: &Template) -> bool {
     is_client(&fault.target) && (is_of_process || fault.what.other().is_some_and(is_ledger))
 }
 
+/// Returns `true` if the point [`STREAM`] triggers the fault.
 pub(crate) fn is_at_stream<N>(fault: &Fault<N>) -> bool {
     matches!(&fault.when, Trigger::Point { name, .. } if name == STREAM)
 }

@@ -28,19 +28,22 @@ pub(super) fn adapt(
     let config = sample(scenario);
     let limits = [("limit", config.limit), ("give_up_after", config.give_up_after)];
     let mut values = limits.map(|(name, limit)| (name, Span::exactly(limit.as_nanos() as i64))).to_vec();
-    for parameter in parameters.iter().filter(|it| it.origin != Origin::Default) {
+    for parameter in parameters.iter().filter(|parameter| parameter.origin != Origin::Default) {
         let Some(known) = parameter.known() else { continue };
         let default = quantity::parse(known.kind, known.default).expect("a default is valid");
+        // A setting of one server family applies only if a server of that family is started.
         let applies = known.family.is_none()
             || subject.server.is_some()
-                && subject.model().family.settings.iter().any(|it| it.name == known.name);
+                && subject.model().family.settings.iter().any(|setting| setting.name == known.name);
         let is_in_file = parameter.origin == Origin::File;
-        if parameter.span == default || if applies { is_followed(parameter) } else { is_in_file } {
+        // `premise` deals with a file's settings for other servers.
+        let is_accepted = if applies { is_followed(parameter) } else { is_in_file };
+        if parameter.span == default || is_accepted {
             continue;
         }
         let setting = format!("{}={}", known.name, parameter.written);
         let is_behaviour =
-            known.name == "renewals" || behaviour::SETTINGS.iter().any(|it| it.name == known.name);
+            known.name == "renewals" || behaviour::SETTINGS.iter().any(|setting| setting.name == known.name);
         let reason =
             if is_behaviour { "the real client decides that" } else { "it applies only to a simulation" };
         if !(is_behaviour && is_in_file) {
@@ -54,13 +57,17 @@ pub(super) fn adapt(
         omitted.push(format!("{setting} ({reason})"));
         values.push((known.name, default));
     }
+    // A session's lock has no lease. The server's idle timeout acts as one, so both get the same value.
     if let Some(idle) = subject.idle_timeout() {
-        let timeout = parameters.get(idle).filter(|it| it.origin != Origin::Default && it.span.low > 0);
-        values.extend(["lease", idle].map(|name| (name, timeout.map_or(parameters.lease(), |it| it.span))));
+        let timeout =
+            parameters.get(idle).filter(|timeout| timeout.origin != Origin::Default && timeout.span.low > 0);
+        let span = timeout.map_or(parameters.lease(), |timeout| timeout.span);
+        values.extend([("lease", span), (idle, span)]);
     }
     Ok(values)
 }
 
+/// Returns `true` if a real run can apply the parameter with this value.
 fn is_followed(parameter: &Parameter) -> bool {
     match parameter.name.as_str() {
         "clients"
@@ -76,6 +83,7 @@ fn is_followed(parameter: &Parameter) -> bool {
         | "give_up_after"
         | "postgres_idle_timeout"
         | "cluster_require_full_coverage" => true,
+        // These have one value for all runs, so they cannot be drawn from a range.
         "sentinel_down_after" | "cluster_node_timeout" | "patroni_ttl" | "mysql_wait_timeout" => {
             parameter.span.is_single()
         }

@@ -12,14 +12,16 @@ use crate::error::Error;
 use crate::subject::Subject;
 
 /// The family that scenarios use for any lease.
-const GENERIC: &str = "redis";
-const INSTEAD: &str = "`fencepost list scenarios` shows which scenarios run live, and on which servers";
+const GENERIC_FAMILY: &str = "redis";
+/// The remedy for a built-in scenario, which the user cannot edit.
+const BUILTIN_REMEDY: &str =
+    "`fencepost list scenarios` shows which scenarios run live, and on which servers";
 
 /// Fails if the premise cannot be reproduced. Otherwise lists the parts of it that do not run in `omitted`.
 pub(super) fn check(scenario: &Scenario, subject: &Subject, omitted: &mut Vec<String>) -> Result<(), Error> {
-    let locks: Vec<&LockInfo> = scenario.locks.iter().copied().filter(|it| !it.is_unlocked()).collect();
-    let Some(family) = locks.first().map(|it| it.family) else { return Ok(()) };
-    if locks.iter().any(|it| it.family != family) {
+    let locks: Vec<&LockInfo> = scenario.locks.iter().copied().filter(|lock| !lock.is_unlocked()).collect();
+    let Some(family) = locks.first().map(|lock| lock.family) else { return Ok(()) };
+    if locks.iter().any(|lock| lock.family != family) {
         return Ok(());
     }
     let refuse = |reason: String, remedy: &str| {
@@ -28,51 +30,56 @@ pub(super) fn check(scenario: &Scenario, subject: &Subject, omitted: &mut Vec<St
             scenario.argument
         )))
     };
-    if let Some((lock, usage)) = locks.iter().find_map(|it| Some((it.name, usage(it)?))) {
+    if let Some((lock, usage)) = locks.iter().find_map(|lock| Some((lock.name, unsupported_usage(lock)?))) {
         let remedy = format!("to run only its faults, remove {lock} from `locks`");
         return refuse(
             format!("with the lock {lock}, {usage}"),
-            if scenario.is_builtin() { INSTEAD } else { &remedy },
+            if scenario.is_builtin() { BUILTIN_REMEDY } else { &remedy },
         );
     }
 
-    let is_own = subject.server.is_some() && subject.model().family == family;
-    let is_foreign_setting = |it: &&Parameter| {
+    let starts_family = subject.server.is_some() && subject.model().family == family;
+    let is_foreign_setting = |parameter: &&Parameter| {
         let is_supported = subject.server.is_some()
-            && subject.model().family.settings.iter().any(|setting| setting.name == it.name);
-        it.origin == Origin::File && it.known().is_some_and(|it| it.family.is_some()) && !is_supported
+            && subject.model().family.settings.iter().any(|setting| setting.name == parameter.name);
+        parameter.origin == Origin::File
+            && parameter.known().is_some_and(|known| known.family.is_some())
+            && !is_supported
     };
     let settings: Vec<String> = scenario
         .parameters
         .iter()
         .filter(is_foreign_setting)
-        .map(|it| format!("{}={}", it.name, it.written))
+        .map(|parameter| format!("{}={}", parameter.name, parameter.written))
         .collect();
-    let variants: Vec<&str> = locks.iter().map(|it| it.name).filter(|name| *name != family.name).collect();
-    // An adapter's own service may be of any family.
-    let is_portable = (family.name == GENERIC || subject.server.is_none() && variants.is_empty())
+    // The family's plain lock has the family's name.
+    let variants: Vec<&str> =
+        locks.iter().map(|lock| lock.name).filter(|name| *name != family.name).collect();
+    // A portable scenario needs no particular server. An adapter's own service may be of any family.
+    let is_portable = (family.name == GENERIC_FAMILY || subject.server.is_none() && variants.is_empty())
         && settings.is_empty()
         && scenario.faults.iter().all(is_client_side);
-    let guarding = locks.iter().find(|it| it.data == DataPlacement::WithLock);
+    let lock_with_data = locks.iter().find(|lock| lock.data == DataPlacement::WithLock);
     // The author of a file may want its faults on any server, and is told what is missing.
     if scenario.is_builtin() {
-        if let Some(lock) = guarding {
+        if let Some(lock) = lock_with_data {
             let reason =
                 "the lock's server also stores and guards the data, which a live run keeps in its own ledger";
-            return refuse(format!("with the lock {}, {reason}", lock.name), INSTEAD);
+            return refuse(format!("with the lock {}, {reason}", lock.name), BUILTIN_REMEDY);
         }
-        if !is_own && !is_portable {
-            let server = subject.server.map_or("none", |it| it.name());
+        if !starts_family && !is_portable {
+            let server = subject.server.map_or("none", |kind| kind.name());
             return refuse(
                 format!("it is about {}, which --server {server} does not start", family.name),
-                INSTEAD,
+                BUILTIN_REMEDY,
             );
         }
     }
     omitted.extend(
-        guarding.map(|it| format!("the data of {} (the ledger is outside the lock's server)", it.name)),
+        lock_with_data
+            .map(|lock| format!("the data of {} (the ledger is outside the lock's server)", lock.name)),
     );
-    omitted.extend(settings.iter().map(|it| format!("{it} (a setting of another server)")));
+    omitted.extend(settings.iter().map(|setting| format!("{setting} (a setting of another server)")));
     if !variants.is_empty() {
         omitted.push(format!("the behaviour of {} (the real client has its own)", variants.join(", ")));
     }
@@ -81,7 +88,7 @@ pub(super) fn check(scenario: &Scenario, subject: &Subject, omitted: &mut Vec<St
 
 /// Describes a way of using a lock that no adapter can reproduce, because Fencepost configures the clients and runs
 /// their jobs.
-fn usage(lock: &LockInfo) -> Option<&'static str> {
+fn unsupported_usage(lock: &LockInfo) -> Option<&'static str> {
     Some(match lock.slip {
         Some(ClientMisuse::AnotherName) => {
             "one client uses another lock name, but a live run gives all the same"

@@ -22,7 +22,7 @@ pub(super) const LEASE_MAX: Duration = Duration::from_secs(2);
 const RETRY_MIN_NS: i64 = 25 * MS;
 /// The time that Sentinel needs from detection until clients find the new primary. It cannot be configured.
 const SENTINEL_ELECTION_NS: i64 = 2 * SECOND;
-/// The same for Redis Cluster.
+/// The time that Redis Cluster needs from detection until clients find the new primary.
 const CLUSTER_ELECTION_NS: i64 = SECOND;
 /// With a shorter `down-after-milliseconds` or `cluster-node-timeout`, a busy machine causes failovers.
 const DOWN_AFTER_MIN_NS: i64 = 500 * MS;
@@ -30,11 +30,14 @@ const DOWN_AFTER_MIN_NS: i64 = 500 * MS;
 /// The ratio of the real lease to the scenario's.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Scale {
+    /// The scenario's lease.
     pub(crate) from_ns: i64,
+    /// The real lease.
     pub(crate) to_ns: i64,
 }
 
 impl Scale {
+    /// Chooses the real lease: `lease` if the user gave one, or else a short one that the server can grant.
     pub(super) fn choose(
         scenario: &Scenario,
         subject: &Subject,
@@ -53,12 +56,15 @@ impl Scale {
             ),
         };
         let max_ns = LEASE_MAX.as_nanos() as i64;
-        let default_ns = match scenario.faults.iter().any(|fault| recovers_slowly(fault, subject)) {
-            _ if from_ns <= max_ns => from_ns,
-            true => (from_ns / 3).clamp(5 * SECOND, 10 * SECOND).min(from_ns),
-            false => (from_ns / 10).min(max_ns),
+        let has_slow_recovery = scenario.faults.iter().any(|fault| recovers_slowly(fault, subject));
+        let default_ns = if from_ns <= max_ns {
+            from_ns
+        } else if has_slow_recovery {
+            (from_ns / 3).clamp(5 * SECOND, 10 * SECOND).min(from_ns)
+        } else {
+            (from_ns / 10).min(max_ns)
         };
-        let to_ns = lease.map_or(default_ns.max(min_ns) / step_ns * step_ns, |it| it.as_nanos() as i64);
+        let to_ns = lease.map_or(default_ns.max(min_ns) / step_ns * step_ns, |lease| lease.as_nanos() as i64);
         if to_ns < min_ns || to_ns % step_ns != 0 {
             return Err(Error::Refused(format!("--lease {}: {rule}", quantity::written_duration(to_ns))));
         }
@@ -73,14 +79,15 @@ impl Scale {
         nanos(self.to_ns)
     }
 
+    /// Returns the scenario with its parameters and the times of its faults scaled.
     pub(super) fn apply(self, scenario: &Scenario, server: Option<Kind>) -> Scenario {
         // A Redlock client needs long random delays to avoid split votes.
-        let is_fixed = |it: &Parameter| it.name == "retry" && server == Some(Kind::Redlock);
+        let is_fixed = |parameter: &Parameter| parameter.name == "retry" && server == Some(Kind::Redlock);
         let values: Vec<_> = scenario
             .parameters
             .iter()
-            .filter(|it| !is_fixed(it))
-            .filter_map(|it| Some((it.name.as_str(), self.parameter(it)?)))
+            .filter(|parameter| !is_fixed(parameter))
+            .filter_map(|parameter| Some((parameter.name.as_str(), self.parameter(parameter)?)))
             .collect();
         scenario.rescaled(scenario.locks[0], &values, &scenario.faults, |span| self.span(span))
     }
@@ -90,8 +97,9 @@ impl Scale {
         let span = parameter.span;
         match parameter.name.as_str() {
             "retry" => {
-                let from_ns = span.low.midpoint(span.high);
-                Some(Scale { from_ns, to_ns: self.time(from_ns).max(RETRY_MIN_NS.min(from_ns)) }.span(span))
+                let mean_ns = span.low.midpoint(span.high);
+                let scaled_mean_ns = self.time(mean_ns).max(RETRY_MIN_NS.min(mean_ns));
+                Some(Scale { from_ns: mean_ns, to_ns: scaled_mean_ns }.span(span))
             }
             "sentinel_down_after" => Some(self.detection(span, SENTINEL_ELECTION_NS)),
             "cluster_node_timeout" => Some(self.detection(span, CLUSTER_ELECTION_NS)),
@@ -103,12 +111,14 @@ impl Scale {
             | "postgres_idle_timeout"
             | "mysql_wait_timeout"
             | "patroni_ttl" => Some(self.span(span)),
+            // A duration that the scenario itself defines, such as the length of a pause.
             _ => (parameter.known().is_none() && parameter.kind == quantity::Kind::Duration)
                 .then(|| self.span(span)),
         }
     }
 
-    /// Scales the time to detect a failure, which absorbs the election that follows it and does not scale.
+    /// Scales the time to detect a failure. The election that follows takes `election_ns` at any scale, so
+    /// detection is shortened further, until their sum is to scale.
     fn detection(self, span: Span, election_ns: i64) -> Span {
         Span::exactly((self.time(span.low + election_ns) - election_ns).max(DOWN_AFTER_MIN_NS))
     }

@@ -12,15 +12,19 @@ const RESERVE_DIVISOR: u64 = 5;
 
 /// Moves each sign of a lost lock to the release that follows it. The time between them is the harness's own, but the
 /// checker would accuse the client of working on.
-pub(super) fn stop_at_once(entries: &mut [Entry]) {
+pub(super) fn move_losses_to_releases(entries: &mut [Entry]) {
     for index in (0..entries.len()).rev() {
         let hold = match &entries[index].event {
             Event::Check(check) if !check.passed => check.hold,
             Event::Lost(lost) => lost.hold,
             _ => continue,
         };
-        let mut until_fault = entries[index..].iter().take_while(|it| !matches!(it.event, Event::Nemesis(_)));
-        let is_release = |it: &Entry| matches!(&it.event, Event::Invoke(op) if op.f == F::Release && op.hold == Some(hold));
+        let mut until_fault =
+            entries[index..].iter().take_while(|entry| !matches!(entry.event, Event::Nemesis(_)));
+        let is_release = |entry: &Entry| match &entry.event {
+            Event::Invoke(op) => op.f == F::Release && op.hold == Some(hold),
+            _ => false,
+        };
         if let Some(distance) = until_fault.position(is_release) {
             entries[index].time_ns = entries[index + distance].time_ns;
             entries[index..index + distance].rotate_left(1);
@@ -40,30 +44,37 @@ pub(super) fn estimate(header: &Header, entries: &mut [Entry], expiry: Expiry) {
 
 /// Moves a deadline back to the time at which a server showed the holder's lock as expired, if another client acquired
 /// it before the estimate. A slow acquire starts its lease earlier than estimated, and the service would be blamed.
+///
+/// `expiries` has the owner of each expired record, and the time by which it had expired.
 pub(super) fn correct(entries: &mut [Entry], expiries: &[(WorkerId, u64)]) {
-    let is_grant = |it: &&Entry| matches!(it.event, Event::Ok(Op { f: F::Acquire, .. }));
+    let is_grant = |entry: &&Entry| matches!(entry.event, Event::Ok(Op { f: F::Acquire, .. }));
     for index in 0..entries.len() {
-        let Some(next_ns) = entries[index + 1..].iter().find(is_grant).map(|it| it.time_ns) else { break };
+        let Some(next_ns) = entries[index + 1..].iter().find(is_grant).map(|entry| entry.time_ns) else {
+            break;
+        };
         let Entry { time_ns, event: Event::Ok(op @ Op { f: F::Acquire, .. }), .. } = &mut entries[index]
         else {
             continue;
         };
-        let mut own =
-            expiries.iter().filter(|(worker, ns)| *worker == op.worker && (*time_ns..=next_ns).contains(ns));
-        if let Some(&(_, expired_ns)) = own.next().filter(|_| op.deadline_ns > Some(next_ns)) {
+        let own_expiry =
+            expiries.iter().find(|(worker, ns)| *worker == op.worker && (*time_ns..=next_ns).contains(ns));
+        if let Some(&(_, expired_ns)) = own_expiry
+            && op.deadline_ns > Some(next_ns)
+        {
             op.deadline_ns = Some(expired_ns);
         }
     }
 }
 
-/// `entries` starts with the acknowledgement of `grant`.
+/// Estimates the time until which a grant was valid. `entries` starts with the acknowledgement of `grant`.
 fn deadline_ns(header: &Header, grant: &Op, entries: &[Entry], expiry: Expiry) -> u64 {
     let (granted_ns, lease_ns) = (entries[0].time_ns, grant.ttl_ns.unwrap_or_default());
     let unrenewed_ns = grant.sent_ns.unwrap_or(granted_ns).saturating_add(lease_ns);
     // A check that passed before the next grant shows that the lease lasted until then.
-    let alone = entries[1..].iter().take_while(|it| !matches!(it.event, Event::Ok(Op { f: F::Acquire, .. })));
+    let until_next_grant =
+        entries[1..].iter().take_while(|entry| !matches!(entry.event, Event::Ok(Op { f: F::Acquire, .. })));
     let has_check = header.workers[grant.worker.0 as usize].check != CheckDepth::None;
-    let checks = alone.filter(|it| match &it.event {
+    let checks = until_next_grant.filter(|entry| match &entry.event {
         Event::Check(check) => check.passed && Some(check.hold) == grant.hold,
         // A deadline between a check and the write that follows it would accuse the client of checking too early.
         Event::Invoke(op) => has_check && matches!(op.f, F::Write | F::Charge) && op.hold == grant.hold,
@@ -71,10 +82,13 @@ fn deadline_ns(header: &Header, grant: &Op, entries: &[Entry], expiry: Expiry) -
     });
     let checked_ns = checks.last().map_or(0, |check| check.time_ns + 1);
     if expiry == Expiry::Fixed {
+        // Without renewals, no check can show that a lease lasted longer than its length from the grant.
         return unrenewed_ns.max(checked_ns.min(granted_ns.saturating_add(lease_ns)));
     }
-    let own = header.workers[grant.worker.0 as usize].node;
-    let is_on_path = |node: &NodeId| *node == own || header.workers.iter().all(|it| it.node != *node);
+    // Renewals are assumed to continue until the release, or until a fault of the holder or a server.
+    let holder = header.workers[grant.worker.0 as usize].node;
+    let is_on_path =
+        |node: &NodeId| *node == holder || header.workers.iter().all(|worker| worker.node != *node);
     let may_end_renewals = |entry: &&Entry| match &entry.event {
         Event::Invoke(op) => op.f == F::Release && op.hold == grant.hold,
         Event::Cease(cease) => Some(cease.hold) == grant.hold,
@@ -87,8 +101,8 @@ fn deadline_ns(header: &Header, grant: &Op, entries: &[Entry], expiry: Expiry) -
         ) => is_on_path(node),
         _ => false,
     };
-    let renewed_ns =
-        entries.iter().find(may_end_renewals).or(entries.last()).map_or(granted_ns, |it| it.time_ns);
+    let end_of_renewals = entries.iter().find(may_end_renewals).or(entries.last());
+    let renewed_ns = end_of_renewals.map_or(granted_ns, |entry| entry.time_ns);
     unrenewed_ns.max(checked_ns).max(renewed_ns + lease_ns / RESERVE_DIVISOR)
 }
 

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use fencepost_checker::history::{Nemesis, StopKind};
 
-use super::state::{Node, State};
+use super::state::{Node, Pause, State};
 use super::{Run, Step};
 use crate::server::{Cluster, Peer};
 
@@ -17,7 +17,9 @@ pub(super) enum Effect {
     /// Holds the step in nanoseconds.
     StepClock(Node, i64),
     Cut(Node, Node),
+    /// Adds this latency to all links of the node.
     Slow(Node, Duration),
+    /// Delays the client's next request to the ledger. `ledger::send` does that, and counts the fault as fired.
     HoldMessage(Node),
 }
 
@@ -65,26 +67,27 @@ impl Effect {
     }
 }
 
+/// Pauses a node. Pauses may overlap, and the node resumes when the last one ends.
 fn pause(run: &Run<'_>, state: &mut State, node: Node) {
-    if let Some((pauses, _)) = state.paused.get_mut(&node) {
-        *pauses += 1;
+    if let Some(pause) = state.paused.get_mut(&node) {
+        pause.depth += 1;
         return;
     }
-    state.paused.insert(node, (1, Instant::now()));
+    state.paused.insert(node, Pause { depth: 1, since: Instant::now() });
     state.record_fault(Nemesis::Stop { node: run.id(node), kind: StopKind::Sigstop });
-    match process(node) {
+    match peer(node) {
         Peer::Client(client) => state.clients[client].adapter.pause(),
         Peer::Node(server) => cluster(run).pause(server),
     }
 }
 
 fn resume(run: &Run<'_>, state: &mut State, node: Node) {
-    let Some((pauses, since)) = state.paused.remove(&node) else { return };
-    if pauses > 1 {
-        state.paused.insert(node, (pauses - 1, since));
+    let Some(Pause { depth, since }) = state.paused.remove(&node) else { return };
+    if depth > 1 {
+        state.paused.insert(node, Pause { depth: depth - 1, since });
         return;
     }
-    match process(node) {
+    match peer(node) {
         Peer::Client(client) => {
             state.clients[client].adapter.resume();
             state.clients[client].paused_for += since.elapsed();
@@ -100,7 +103,7 @@ fn crash(run: &Run<'_>, node: Node, loses_power: bool) -> Step {
     state.down.insert(node);
     state.paused.remove(&node);
     state.record_fault(if loses_power { Nemesis::PowerOff { node: id } } else { Nemesis::Kill { node: id } });
-    match process(node) {
+    match peer(node) {
         Peer::Client(index) => {
             let client = &mut state.clients[index];
             (client.deaths, client.role) = (client.deaths + 1, None);
@@ -122,7 +125,7 @@ fn restart(run: &Run<'_>, node: Node) -> Step {
         state.record_fault(Nemesis::Restart { node: run.id(node) });
         Ok(())
     };
-    match process(node) {
+    match peer(node) {
         Peer::Client(client) => {
             run.testbed.pool.discard(client);
             let (adapter, _) = run.testbed.connect(client)?;
@@ -131,7 +134,7 @@ fn restart(run: &Run<'_>, node: Node) -> Step {
         }
         // A failover manager would not let the old primary accept writes again.
         Peer::Node(0) if run.lock()?.is_promoted => Ok(()),
-        // A server may grant the lock before it is known to be up.
+        // The restart is recorded first, because a server may grant the lock before it is known to be up.
         Peer::Node(server) => {
             mark_restarted()?;
             let started = Instant::now();
@@ -148,16 +151,18 @@ fn step_clock(run: &Run<'_>, node: Node, by_ns: i64) -> Step {
 }
 
 fn set_cut(run: &Run<'_>, state: &mut State, link: (Node, Node), is_cut: bool) {
-    let (from, to) = (run.id(link.0), run.id(link.1));
+    let (source, destination) = link;
+    let (from, to) = (run.id(source), run.id(destination));
     state.record_fault(if is_cut { Nemesis::Cut { from, to } } else { Nemesis::Heal { from, to } });
     if is_cut {
         state.cuts.push(link);
-    } else if let Some(index) = state.cuts.iter().position(|it| *it == link) {
+    } else if let Some(index) = state.cuts.iter().position(|cut| *cut == link) {
         state.cuts.remove(index);
     }
-    if link.0 != Node::Ledger && link.1 != Node::Ledger {
+    // A link to the ledger has no proxy. Its messages wait while it is in `state.cuts`.
+    if source != Node::Ledger && destination != Node::Ledger {
         let change = if is_cut { Cluster::cut } else { Cluster::heal };
-        change(cluster(run), process(link.0), process(link.1));
+        change(cluster(run), peer(source), peer(destination));
     }
 }
 
@@ -171,9 +176,9 @@ fn change_latency(run: &Run<'_>, state: &mut State, node: Node, change: impl Fn(
         duplicated_percent: 0,
         reordered_percent: 0,
     });
-    for &(other, _) in run.nodes.iter().filter(|it| it.0 != node && it.0 != Node::Ledger) {
+    for &(other, _) in run.nodes.iter().filter(|(other, _)| *other != node && *other != Node::Ledger) {
         for (from, to) in [(node, other), (other, node)] {
-            cluster(run).delay(process(from), process(to), latency + state.latency_of(other));
+            cluster(run).delay(peer(from), peer(to), latency + state.latency_of(other));
         }
     }
 }
@@ -194,7 +199,7 @@ pub(super) fn promote_standby(run: &Run<'_>) -> Step {
     }
 }
 
-fn process(node: Node) -> Peer {
+fn peer(node: Node) -> Peer {
     match node {
         Node::Client(client) => Peer::Client(client),
         Node::Server(server) => Peer::Node(server),

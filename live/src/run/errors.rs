@@ -15,7 +15,8 @@ const OTHERS: &str = "(other messages)";
 pub(crate) struct Errors(BTreeMap<(&'static str, &'static str, String), AdapterError>);
 
 impl Errors {
-    /// Counts a response of one run. A refusal without a message is no error.
+    /// Counts a response of one run. A refusal without a message is no error. The lock's name is replaced, so
+    /// that the same error of two runs has the same message.
     pub(super) fn count<T>(&mut self, op: &'static str, outcome: &RequestOutcome<T>, lock: &str) {
         let (outcome, message) = match outcome {
             RequestOutcome::Fail(message) if !message.is_empty() => ("fail", message),
@@ -32,19 +33,20 @@ impl Errors {
         for (run, errors) in runs.enumerate() {
             for error in errors.0.values() {
                 let total = sum.entry(error.op, error.outcome, &error.message);
-                // Several kinds of one run can end up among the others.
+                // Several kinds of one run can end up under `OTHERS`, so the number of runs is capped.
                 (total.count, total.runs) = (total.count + error.count, (total.runs + 1).min(run as u64 + 1));
             }
         }
         let mut all = Vec::from_iter(sum.0.into_values());
-        all.sort_by_key(|it| (it.outcome != "info", u64::MAX - it.count));
+        all.sort_by_key(|error| (error.outcome != "info", u64::MAX - error.count));
         all
     }
 
+    /// Returns the total for a message's shape, which is its words without those that contain a digit.
     fn entry(&mut self, op: &'static str, outcome: &'static str, message: &str) -> &mut AdapterError {
         // Ports, durations and owner IDs differ between instances of one error.
         let shape = |message: &str| {
-            let words = message.split(|it: char| !it.is_alphanumeric() && it != '-');
+            let words = message.split(|character: char| !character.is_alphanumeric() && character != '-');
             words.filter(|word| !word.contains(char::is_numeric)).collect::<Vec<_>>().join(" ")
         };
         let has_room = self.0.len() < KINDS_MAX || self.0.contains_key(&(op, outcome, shape(message)));
@@ -59,7 +61,7 @@ mod tests {
 
     fn run(outcomes: impl IntoIterator<Item = RequestOutcome>) -> Errors {
         let mut errors = Errors::default();
-        outcomes.into_iter().for_each(|it| errors.count("acquire", &it, "a-lock"));
+        outcomes.into_iter().for_each(|outcome| errors.count("acquire", &outcome, "a-lock"));
         errors
     }
 
@@ -73,7 +75,8 @@ mod tests {
             run(vec![fail("taken"); 9]),
         ];
         let sum = Errors::sum(runs.iter());
-        let sum: Vec<_> = sum.iter().map(|it| (it.outcome, &*it.message, it.count, it.runs)).collect();
+        let sum: Vec<_> =
+            sum.iter().map(|error| (error.outcome, &*error.message, error.count, error.runs)).collect();
         assert_eq!(sum, [("info", "LOCK: no route to 127.0.0.1:1", 3, 2), ("fail", "taken", 9, 1)]);
     }
 
@@ -81,6 +84,6 @@ mod tests {
     fn distinct_messages_are_bounded_but_all_counted() {
         let sum = Errors::sum([run((1..=100).map(|length| RequestOutcome::Info("x".repeat(length))))].iter());
         assert!((KINDS_MAX..=KINDS_MAX + 1).contains(&sum.len()), "{sum:?}");
-        assert_eq!(sum.iter().map(|it| it.count).sum::<u64>(), 100);
+        assert_eq!(sum.iter().map(|error| error.count).sum::<u64>(), 100);
     }
 }

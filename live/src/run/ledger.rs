@@ -1,4 +1,6 @@
-//! The network between the workers and the ledger, which is the simulation's own, fences included.
+//! Carries the workers' requests to the ledger, with the delays and cuts that faults impose.
+//!
+//! The ledger and its fences are those of the simulation, and run in this process.
 
 use std::time::{Duration, Instant};
 
@@ -16,13 +18,19 @@ pub(super) fn send(run: &Run<'_>, state: &mut State, request: Traced<Request>) {
     let mut due = Instant::now() + state.latency_of(from);
     let held_by = state.clients[request.worker.0 as usize].held_by;
     if let Some(fault) = held_by {
-        state.clients.iter_mut().filter(|it| it.held_by == held_by).for_each(|it| it.held_by = None);
+        // A fault holds one message, even if it has several targets.
+        state
+            .clients
+            .iter_mut()
+            .filter(|client| client.held_by == held_by)
+            .for_each(|client| client.held_by = None);
         state.mark_fired(fault);
         state.record_fault(Nemesis::HoldMessage {
             from: run.id(from),
             to: run.id(Node::Ledger),
             op: Some(request.op),
         });
+        // A fault without an end loses the message.
         let Some(delay_ns) = run.config.faults[fault].lasts_ns else { return };
         due += nanos(delay_ns);
     }
@@ -53,9 +61,10 @@ pub(super) fn has_arrivals(state: &State) -> bool {
     next_arrival(state).is_some_and(|(_, next)| next.due <= Instant::now())
 }
 
+/// Returns the request that is due first, with its index, among those that are not behind a cut.
 fn next_arrival(state: &State) -> Option<(usize, &InFlight)> {
-    let is_connected = |it: &InFlight| !state.cuts.contains(&(sender(&it.request), Node::Ledger));
-    state.requests.iter().enumerate().filter(|it| is_connected(it.1)).min_by_key(|it| it.1.due)
+    let is_connected = |sent: &InFlight| !state.cuts.contains(&(sender(&sent.request), Node::Ledger));
+    state.requests.iter().enumerate().filter(|(_, sent)| is_connected(sent)).min_by_key(|(_, sent)| sent.due)
 }
 
 fn sender(request: &Traced<Request>) -> Node {

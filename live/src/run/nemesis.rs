@@ -25,6 +25,7 @@ pub(super) fn trigger(run: &Run<'_>, state: &mut State, client: usize, passed: &
             _ => continue,
         };
         progress.occurrences += 1;
+        // A fault at `STREAM` watches the count itself, in `await_unreplicated_write`.
         if progress.occurrences == occurrence && passed != STREAM {
             (progress.triggered_by, progress.is_awaited) = (Some(client), after_ns == 0);
             is_due |= progress.is_awaited;
@@ -33,6 +34,7 @@ pub(super) fn trigger(run: &Run<'_>, state: &mut State, client: usize, passed: &
     is_due
 }
 
+/// Blocks until every fault that is due has begun, so that a worker cannot overtake its fault.
 pub(super) fn await_due_faults(run: &Run<'_>) -> Step {
     run.wait(|state| state.faults.iter().all(|fault| !fault.is_awaited)).map(drop)
 }
@@ -70,6 +72,7 @@ pub(super) fn inject(run: &Run<'_>, index: usize) -> Step {
     stalled_replication.iter().chain(&begun).try_for_each(|effect| effect.end(run))
 }
 
+/// Lets the workers continue that wait for this fault in [`await_due_faults`].
 fn release_workers(run: &Run<'_>, index: usize) -> Step {
     run.lock().map(|mut state| state.faults[index].is_awaited = false)
 }
@@ -112,7 +115,10 @@ fn plan_effects(run: &Run<'_>, index: usize) -> Step<Vec<Effect>> {
         Action::ClockStep { by_ns } => each(&mut |node| Effect::StepClock(node, *by_ns)),
         Action::SlowLink { by_ns } => each(&mut |node| Effect::Slow(node, nanos(*by_ns))),
         Action::HoldMessage { .. } => each(&mut Effect::HoldMessage),
-        Action::Isolate => cuts_between(&victims, &run.nodes.iter().map(|it| it.0).collect::<Vec<_>>(), true),
+        Action::Isolate => {
+            let all: Vec<Node> = run.nodes.iter().map(|(node, _)| *node).collect();
+            cuts_between(&victims, &all, true)
+        }
         Action::Cut { to, both_ways } => {
             let mut others = candidates(run, index, to)?;
             if let Target::Some { share, .. } = to {
@@ -123,6 +129,7 @@ fn plan_effects(run: &Run<'_>, index: usize) -> Step<Vec<Effect>> {
         }
         Action::Partition { shape } => {
             let minority = if *shape == Shape::One { victims.len().min(1) } else { victims.len() / 2 };
+            // The bridge is the node between the two sides, and keeps its links to both.
             let majority = victims.get(minority + usize::from(*shape == Shape::Bridge)..).unwrap_or_default();
             cuts_between(&victims[..minority], majority, true)
         }
@@ -151,9 +158,10 @@ fn candidates(run: &Run<'_>, index: usize, target: &Target) -> Step<Vec<Node>> {
 }
 
 fn named(run: &Run<'_>, name: &str) -> Vec<Node> {
-    run.nodes.iter().filter(|it| it.1 == name).map(|it| it.0).collect()
+    run.nodes.iter().filter(|(_, known)| known == name).map(|(node, _)| *node).collect()
 }
 
+/// Returns the running servers that have `role`.
 fn servers_in(run: &Run<'_>, role: &str) -> Vec<Node> {
     let Some((cluster, kind)) = run.testbed.cluster.zip(run.testbed.plan.subject.server) else {
         return Vec::new();
@@ -161,22 +169,25 @@ fn servers_in(run: &Run<'_>, role: &str) -> Vec<Node> {
     let nodes: Vec<usize> = match role {
         "server" => kind.lock_servers(),
         "sentinel" => (kind.servers()..kind.nodes()).collect(),
-        "shard" => (0..kind.servers()).filter(|it| !kind.lock_servers().contains(it)).collect(),
+        "shard" => (0..kind.servers()).filter(|node| !kind.lock_servers().contains(node)).collect(),
         "replica" => cluster.leader().map_or_else(Vec::new, |primary| {
-            kind.lock_servers().into_iter().filter(|it| *it != primary).collect()
+            kind.lock_servers().into_iter().filter(|node| *node != primary).collect()
         }),
+        // `primary` and `leader`
         _ => cluster.leader().into_iter().collect(),
     };
     nodes.into_iter().filter(|node| cluster.is_running(*node)).map(Node::Server).collect()
 }
 
 fn cuts_between(some: &[Node], others: &[Node], both_ways: bool) -> Vec<Effect> {
-    let pairs = some
-        .iter()
-        .flat_map(|&from| others.iter().map(move |&to| (from, to)))
-        .filter(|(from, to)| from != to);
-    pairs
-        .flat_map(|(from, to)| [Some(Effect::Cut(from, to)), both_ways.then_some(Effect::Cut(to, from))])
-        .flatten()
-        .collect()
+    let mut cuts = Vec::new();
+    for &from in some {
+        for &to in others.iter().filter(|&&to| to != from) {
+            cuts.push(Effect::Cut(from, to));
+            if both_ways {
+                cuts.push(Effect::Cut(to, from));
+            }
+        }
+    }
+    cuts
 }

@@ -43,13 +43,15 @@ pub(super) fn expiries(
     time_ns: impl Fn(Instant) -> u64,
 ) -> Vec<(WorkerId, u64)> {
     let expired = traffic.changes.iter().filter(|change| change.effect == Effect::Expired);
-    expired.filter_map(|it| Some((WorkerId((it.owner? - offset) as u32), time_ns(it.seen)))).collect()
+    expired
+        .filter_map(|change| Some((WorkerId((change.owner? - offset) as u32), time_ns(change.seen))))
+        .collect()
 }
 
 /// Adds an `end` for the first removal of each grant. The deadlines must have been estimated.
 pub(super) fn record(entries: &mut Vec<Entry>, writes: &[Write]) {
     for (index, write) in writes.iter().enumerate() {
-        let position = entries.partition_point(|it| it.time_ns <= write.time_ns);
+        let position = entries.partition_point(|entry| entry.time_ns <= write.time_ns);
         let Some((grant, end)) = removal(entries, position, write, &writes[..index]) else { continue };
         // The server's record shows that the lease would have lasted this long.
         if let Event::Ok(op) = &mut entries[grant].event {
@@ -60,7 +62,9 @@ pub(super) fn record(entries: &mut Vec<Entry>, writes: &[Write]) {
     (0..).zip(entries).for_each(|(index, entry)| entry.index = index);
 }
 
-/// Returns the position of the grant that `write` ended and the entry for that, if it ended one of another client.
+/// Returns the position of the grant that `write` ended, and the `end` to record, if it ended another client's.
+///
+/// `position` is the place of `write` in `entries`, and `earlier` has the writes before it.
 fn removal(entries: &[Entry], position: usize, write: &Write, earlier: &[Write]) -> Option<(usize, End)> {
     let cause = match write.effect {
         Effect::Deleted => EndCause::Deleted,
@@ -68,26 +72,37 @@ fn removal(entries: &[Entry], position: usize, write: &Write, earlier: &[Write])
         Effect::Created | Effect::Extended | Effect::Shortened | Effect::Expired => return None,
     };
     let past = &entries[..position];
-    let of_record =
-        earlier.iter().rev().filter(|it| (it.server, &it.record) == (write.server, &write.record));
-    let mut of_value =
-        of_record.filter(|it| !matches!(it.effect, Effect::Extended | Effect::Shortened)).peekable();
-    let owner = of_value.peek().filter(|it| it.by != write.by && it.effect != Effect::Deleted)?.by;
+    // The earlier changes of this record's value, newest first. The newest shows who owns it.
+    let mut value_changes = earlier
+        .iter()
+        .rev()
+        .filter(|change| (change.server, &change.record) == (write.server, &write.record))
+        .filter(|change| !matches!(change.effect, Effect::Extended | Effect::Shortened))
+        .peekable();
+    let newest = value_changes.peek()?;
+    if newest.by == write.by || newest.effect == Effect::Deleted {
+        return None;
+    }
+    let owner = newest.by;
 
-    let (granted, grant) = past.iter().enumerate().rev().find_map(|(index, it)| match &it.event {
+    let (granted, grant) = past.iter().enumerate().rev().find_map(|(index, entry)| match &entry.event {
         Event::Ok(op) if (op.f, op.worker) == (F::Acquire, owner) => Some((index, op)),
         _ => None,
     })?;
     let invoked_ns =
-        past.iter().find(|it| matches!(&it.event, Event::Invoke(op) if op.op == grant.op))?.time_ns;
-    let is_lock = of_value
-        .take_while(|it| it.by == owner)
-        .any(|it| (invoked_ns..=past[granted].time_ns).contains(&it.time_ns));
-    // A client may take over a lock whose lease has run out, even if the server still has its record.
+        past.iter().find(|entry| matches!(&entry.event, Event::Invoke(op) if op.op == grant.op))?.time_ns;
+    // The record is the lock only if its owner wrote it during the acquire.
+    let is_lock = value_changes
+        .take_while(|change| change.by == owner)
+        .any(|change| (invoked_ns..=past[granted].time_ns).contains(&change.time_ns));
+    // A client may take over a lock whose lease has expired, even if the server still has its record.
     let is_valid = write.time_ns < write.renewed_ns + grant.ttl_ns?;
     let hold = grant.hold?;
-    let is_held = !past[granted..].iter().any(|it| ends(&it.event, hold));
-    let op = last_request(entries, position, write.by).filter(|_| is_lock && is_valid && is_held)?;
+    let is_held = !past[granted..].iter().any(|entry| ends(&entry.event, hold));
+    if !(is_lock && is_valid && is_held) {
+        return None;
+    }
+    let op = last_request(entries, position, write.by)?;
     let by = By { op: Some(op.op), hold: op.hold };
     Some((granted, End { server: write.server, lock: LockId(0), hold, cause, by }))
 }
@@ -103,9 +118,10 @@ fn ends(event: &Event, hold: Hold) -> bool {
 
 /// Returns a worker's last lock operation before `position`. In a history, one that failed cannot have an effect.
 fn last_request(entries: &[Entry], position: usize, worker: WorkerId) -> Option<&Op> {
-    let has_failed =
-        |op: &Op| entries.iter().any(|it| matches!(&it.event, Event::Fail(it) if it.op == op.op));
-    entries[..position].iter().rev().find_map(|it| match &it.event {
+    let has_failed = |op: &Op| {
+        entries.iter().any(|entry| matches!(&entry.event, Event::Fail(failed) if failed.op == op.op))
+    };
+    entries[..position].iter().rev().find_map(|entry| match &entry.event {
         Event::Invoke(op) if op.worker == worker && op.lock.is_some() && !has_failed(op) => Some(op),
         _ => None,
     })
@@ -143,8 +159,9 @@ mod tests {
             renewed_ns,
         };
         record(&mut entries, &Vec::from_iter(writes.iter().map(write)));
-        let end =
-            |it: &Entry| if let Event::End(end) = &it.event { Some((it.time_ns, end.cause)) } else { None };
+        let end = |entry: &Entry| {
+            if let Event::End(end) = &entry.event { Some((entry.time_ns, end.cause)) } else { None }
+        };
         entries.iter().filter_map(end).collect()
     }
 

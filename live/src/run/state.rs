@@ -26,23 +26,35 @@ pub(super) struct State {
     pub entries: Vec<Entry>,
     pub clients: Vec<Client>,
     pub faults: Vec<FaultState>,
+    /// The nodes that were killed or powered off, and have not restarted.
     pub down: BTreeSet<Node>,
-    /// The number of pauses in effect on each paused node, and the start of the first.
-    pub paused: BTreeMap<Node, (u32, Instant)>,
+    pub paused: BTreeMap<Node, Pause>,
     /// The directed links that are cut, once for each fault that cuts them.
     pub cuts: Vec<(Node, Node)>,
     /// The extra latency of each node's links.
     pub latency: BTreeMap<Node, Duration>,
     /// The requests on their way to the ledger.
     pub requests: Vec<InFlight>,
+    /// The ledger's responses that their workers have not received.
     pub responses: BTreeMap<OpId, Response>,
     /// Whether the PostgreSQL standby has replaced the primary.
     pub is_promoted: bool,
+    /// The longest time by which the machine woke a thread or restarted a server late.
     pub lag: Duration,
+    /// The errors that adapters have reported. They do not stop the run.
     pub errors: Errors,
+    /// The first failure of the harness or of a process, which stops the run.
     pub error: Option<process::Error>,
     pub is_over: bool,
     last_id: u64,
+}
+
+/// The pauses that are in effect on one node.
+pub(super) struct Pause {
+    /// The number of faults that pause it.
+    pub depth: u32,
+    /// The start of the first.
+    pub since: Instant,
 }
 
 pub(super) struct Client {
@@ -55,6 +67,7 @@ pub(super) struct Client {
     pub paused_for: Duration,
     /// The fault that will hold its next message to the ledger.
     pub held_by: Option<usize>,
+    /// Whether it has finished or given up all its jobs.
     pub is_done: bool,
     /// Whether a permanent fault stopped it.
     pub is_gone: bool,
@@ -71,9 +84,12 @@ pub(super) struct FaultState {
     pub has_fired: bool,
 }
 
+/// A request on its way to the ledger.
 pub(super) struct InFlight {
     pub request: Traced<Request>,
+    /// The time at which it arrives.
     pub due: Instant,
+    /// Whether a `hold-message` fault has delayed it.
     pub was_held: bool,
 }
 
@@ -89,6 +105,7 @@ impl State {
             is_gone: false,
         };
         let fault = |fault: &Fault| {
+            // The workers do not start until such a fault is in place.
             let is_initial = fault.when == Trigger::Time { ns: 0 } || is_at_stream(fault);
             FaultState { is_awaited: is_initial, ..FaultState::default() }
         };
@@ -134,7 +151,7 @@ impl State {
 
     /// Counts a fault as fired, unless it came so late that no two clients could still contend.
     pub fn mark_fired(&mut self, fault: usize) {
-        self.faults[fault].has_fired |= self.clients.iter().filter(|it| !it.is_done).count() > 1;
+        self.faults[fault].has_fired |= self.clients.iter().filter(|client| !client.is_done).count() > 1;
     }
 
     pub fn is_running(&self, node: Node) -> bool {
@@ -149,13 +166,16 @@ impl State {
     pub fn clients_in(&self, role: &str) -> Vec<Node> {
         let since = |client: &Client| match role {
             "client" => Some(self.started),
-            _ => client.role.filter(|it| it.0 == role).map(|it| it.1),
+            _ => client.role.filter(|(current, _)| *current == role).map(|(_, entered)| entered),
         };
-        let members =
-            self.clients.iter().enumerate().filter_map(|(index, it)| Some((since(it)?, Node::Client(index))));
+        let members = self
+            .clients
+            .iter()
+            .enumerate()
+            .filter_map(|(index, client)| Some((since(client)?, Node::Client(index))));
         BTreeSet::from_iter(members)
             .into_iter()
-            .map(|it| it.1)
+            .map(|(_, node)| node)
             .filter(|node| !self.down.contains(node))
             .collect()
     }

@@ -1,6 +1,6 @@
 //! The application of one client: acquire, read, work, check, write, release.
 //!
-//! Only the lock operations run in the adapter. The worker stands still whenever its adapter is paused, and dies with
+//! Only the lock operations run in the adapter. The worker stalls whenever its adapter is paused, and dies with
 //! it, so that the two behave as one process.
 
 mod job;
@@ -56,7 +56,7 @@ pub(super) fn work(run: &Run<'_>, client: usize) -> Step {
             match worker.run_job(job) {
                 Ok(()) => break,
                 Err(Halt::Killed) => {
-                    worker.deaths = run.wait(|it| it.is_running(worker.node()))?.clients[client].deaths
+                    worker.deaths = run.wait(|state| state.is_running(worker.node()))?.clients[client].deaths
                 }
                 Err(halt) => return Err(halt),
             }
@@ -85,7 +85,7 @@ impl<'a> Worker<'a> {
         self.record(Event::GiveUp(GiveUp { worker: self.id(), job, reason }))
     }
 
-    /// Locks the state as soon as the client is not paused.
+    /// Locks the state as soon as the client is not paused. Fails with [`Halt::Killed`] if a fault has killed it.
     fn state(&self) -> Step<MutexGuard<'a, State>> {
         let state = self.run.wait(|state| self.is_dead(state) || state.is_running(self.node()))?;
         if self.is_dead(&state) { Err(Halt::Killed) } else { Ok(state) }

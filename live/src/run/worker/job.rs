@@ -16,8 +16,10 @@ use crate::run::state::{Node, State};
 use crate::run::{Step, ledger};
 
 impl Worker<'_> {
+    /// Reads, works, checks the lock and writes. Faults can fire at the named points in between.
     pub(super) fn perform(&mut self, held: Held) -> Step<Attempt> {
         let read = match self.read(held)? {
+            // The invoice has already been charged.
             Some(Response::Charged(charged)) if !charged.debits.is_empty() => return Ok(Attempt::Done),
             None | Some(Response::Refused(_)) => return Ok(Attempt::Retry),
             Some(read) => read,
@@ -30,12 +32,13 @@ impl Worker<'_> {
             return Ok(Attempt::Retry);
         }
         self.pass("before-write")?;
-        // An application writes only if its process runs.
+        // An application writes only if its process runs, which the adapter's response shows.
         self.call(Adapter::ping)?;
         self.has_written = true;
         Ok(match self.write(held, &read)? {
             None => Attempt::Unknown,
             Some(Response::Done | Response::Refused(RefuseReason::DuplicateKey)) => Attempt::Done,
+            // A refused write had no effect, so the job can be repeated.
             Some(_) => {
                 self.has_written = false;
                 Attempt::Retry
@@ -124,6 +127,7 @@ impl Worker<'_> {
         Ok(response)
     }
 
+    /// Waits for the ledger's response, and then for the latency of its way back. Returns `None` after a timeout.
     fn receive(&self, op: OpId) -> Step<Option<Response>> {
         let has_response = |state: &State| {
             state.responses.contains_key(&op) && !state.cuts.contains(&(Node::Ledger, self.node()))

@@ -34,6 +34,7 @@ impl Worker<'_> {
                     self.accept(op, &grant, requested)?;
                     return Ok(Some(Held { hold, token: grant.token, job }));
                 }
+                // A refusal is a response, so it restarts the time for giving up.
                 RequestOutcome::Fail(_) => failing_since = None,
                 RequestOutcome::Info(error) => {
                     if failing_since.get_or_insert_with(Instant::now).elapsed() >= config.give_up_after {
@@ -45,9 +46,12 @@ impl Worker<'_> {
         }
     }
 
+    /// Records a grant, and passes the triggers that follow it. A lease that the adapter reports replaces the
+    /// requested one.
     fn accept(&self, op: Op, grant: &Grant, requested: Instant) -> Step {
         let sent_ns = Some(self.state()?.time_ns(self.lease_start(requested)));
-        let ttl_ns = grant.lease.filter(|it| !it.is_zero()).map(|it| it.as_nanos() as u64).or(op.ttl_ns);
+        let ttl_ns =
+            grant.lease.filter(|lease| !lease.is_zero()).map(|lease| lease.as_nanos() as u64).or(op.ttl_ns);
         self.enter(Some("holder"), Event::Ok(Op { token: grant.token, sent_ns, ttl_ns, ..op }))?;
         self.pass("grant")?;
         self.pass(STREAM)
@@ -101,7 +105,8 @@ impl Worker<'_> {
         self.run.testbed.pool.discard(self.client);
         let connected = self.run.testbed.connect(self.client);
         let mut state = self.state()?;
-        state.clients[self.client].adapter = connected?.0;
+        let (adapter, _) = connected?;
+        state.clients[self.client].adapter = adapter;
         Ok(())
     }
 
@@ -120,6 +125,7 @@ impl Worker<'_> {
     pub(super) fn call<T>(&self, request: impl FnOnce(&Adapter) -> process::Result<T>) -> Step<T> {
         let adapter = self.state()?.clients[self.client].adapter.clone();
         let response = request(&adapter);
+        // This returns `Killed` or `Over` before the error that such a kill causes.
         drop(self.state()?);
         Ok(response?)
     }

@@ -1,4 +1,7 @@
 //! Decodes the traffic between a client and a server, and reads the server's state.
+//!
+//! Each server's module implements [`Wire`], which a tap uses to read the state, and [`Decoder`], which turns
+//! the bytes that a proxy forwards into [`Request`]s and [`Response`]s. The SQL servers also have an [`Editor`].
 
 #[cfg(test)]
 mod capture;
@@ -117,7 +120,7 @@ pub(crate) trait Editor {
 pub(crate) struct Request {
     /// The number by which the response refers to it, unique on its connection.
     pub(crate) id: u64,
-    /// A short form for people, such as `SET name 3f2a… NX PX 1000`.
+    /// A short form for display, such as `SET name 3f2a… NX PX 1000`.
     pub(crate) text: String,
     /// The part that is equal in every run of the same code, such as the command without its arguments.
     pub(crate) signature: String,
@@ -131,17 +134,18 @@ pub(crate) struct Request {
 
 /// Returns requests on one line. Their scripts are shown by the `commands` that they ran, if those are known.
 pub(crate) fn shown<'a>(requests: impl Iterator<Item = &'a Request>, commands: Option<&[Request]>) -> String {
-    let join =
-        |requests: Vec<&Request>| Vec::from_iter(requests.iter().map(|it| it.text.as_str())).join("; ");
-    let (scripts, others): (Vec<_>, Vec<_>) = requests.partition(|it| it.access == Access::Script);
+    let join = |requests: Vec<&Request>| {
+        Vec::from_iter(requests.iter().map(|request| request.text.as_str())).join("; ")
+    };
+    let (scripts, others): (Vec<_>, Vec<_>) = requests.partition(|request| request.access == Access::Script);
     let Some(first) = scripts.first() else { return join(others) };
     let script = match (commands.unwrap_or_default(), first.keys.first()) {
         ([], None) => "a script".to_owned(),
         ([], Some(key)) => format!("a script on {key}"),
         (commands, _) => format!("script [{}]", join(commands.iter().collect())),
     };
-    let (before, after) = others.into_iter().partition(|it| it.id < first.id);
-    Vec::from_iter([join(before), script, join(after)].into_iter().filter(|it| !it.is_empty())).join("; ")
+    let (before, after) = others.into_iter().partition(|request| request.id < first.id);
+    Vec::from_iter([join(before), script, join(after)].into_iter().filter(|part| !part.is_empty())).join("; ")
 }
 
 /// The intent of a request, as far as the protocol shows it. Of several, the greatest stands for all.
@@ -177,7 +181,7 @@ pub(crate) enum Role {
 pub(crate) struct Response {
     /// The request's `id`.
     pub(crate) id: u64,
-    /// A short form for people.
+    /// A short form for display.
     pub(crate) text: String,
     /// Whether the server ran nothing and expects the request in another form, as after `NOSCRIPT` or `MOVED`.
     pub(crate) is_preliminary: bool,
@@ -231,13 +235,14 @@ impl Summary {
 
     /// Adds a later response. A write's row count outweighs what a read returns.
     pub(crate) fn merge(&mut self, next: Summary) {
-        let rank = |it: &Summary| (it.answer == Answer::Error, it.is_row_count, it.answer);
+        let rank =
+            |summary: &Summary| (summary.answer == Answer::Error, summary.is_row_count, summary.answer);
         let decisive = if rank(&next) > rank(self) { next } else { *self };
         *self = Summary { is_in_transaction: next.is_in_transaction, ..decisive };
     }
 }
 
-/// The records of a server, by a name that people can read.
+/// The records of a server, by a readable name.
 pub(crate) type Snapshot = BTreeMap<String, Record>;
 
 /// The smallest piece of state that one client can own: a key, a member of a collection, a row or a session's lock.

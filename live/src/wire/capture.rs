@@ -41,7 +41,11 @@ pub(super) fn transcript(wire: &dyn Wire, chunks: &[Chunk]) -> Vec<String> {
     }
     let (requests, responses) = whole;
     let line = |Request { id, role, text, .. }: &Request| {
-        let texts: Vec<_> = responses.iter().filter(|it| it.id == *id).map(|it| it.text.as_str()).collect();
+        let texts: Vec<_> = responses
+            .iter()
+            .filter(|response| response.id == *id)
+            .map(|response| response.text.as_str())
+            .collect();
         format!("{role:?}: {text} -> {}", texts.join(" and again "))
     };
     requests.iter().map(line).collect()

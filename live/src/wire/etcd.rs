@@ -1,4 +1,4 @@
-//! etcd's gRPC API and its JSON gateway, and its keys.
+//! Decodes etcd's gRPC API and its JSON gateway, and reads and removes its keys.
 
 mod gateway;
 mod grpc;
@@ -48,6 +48,7 @@ impl Wire for Etcd {
 /// A connection whose first bytes decide its protocol, as they do on the server.
 #[derive(Default)]
 struct Connection {
+    /// The client's first bytes, until they show the protocol.
     opening: Vec<u8>,
     protocol: Option<Box<dyn Decoder>>,
 }

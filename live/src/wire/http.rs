@@ -28,12 +28,15 @@ impl Parsed {
     }
 }
 
+/// An incremental parser of the messages in one direction of a connection.
 #[derive(Default)]
 pub(crate) struct Parser {
+    /// The bytes that have not been parsed.
     buffer: Vec<u8>,
     part: Part,
     /// The current message without its body, until it is returned.
     head: Option<Parsed>,
+    /// The part of the current body that has arrived, without the framing of its chunks.
     body: Vec<u8>,
 }
 
@@ -45,6 +48,7 @@ enum Part {
     /// A body with this many bytes left.
     Body(usize),
     ChunkSize,
+    /// The data of a chunk of this size, and the line break after it.
     Chunk(usize),
     Trailers,
 }
@@ -70,7 +74,7 @@ impl Parser {
         Some(())
     }
 
-    /// Returns the message whose body ends with the connection.
+    /// Ends the connection, and returns the unfinished message. A body without a length ends in this way.
     pub(crate) fn finish(self) -> Option<Parsed> {
         let (body, text) = (
             serde_json::from_slice(&self.body).unwrap_or_default(),
@@ -79,7 +83,8 @@ impl Parser {
         Some(Parsed { body, text, ..self.head? })
     }
 
-    /// Returns the number of bytes that it has read, and the part that follows them.
+    /// Parses one part. Returns the number of bytes that it has read and the part that follows them, or `None` for
+    /// bytes that are not HTTP.
     fn step(&mut self) -> Option<Status<(usize, Part)>> {
         let mut headers = [EMPTY_HEADER; MAX_HEADERS];
         let complete = match self.part {
@@ -106,6 +111,7 @@ impl Parser {
         Some(complete.map_or(Status::Partial, Status::Complete))
     }
 
+    /// Parses the start line and the headers of a request or a response, with the same result as [`Self::step`].
     fn head(&mut self) -> Option<Status<(usize, Part)>> {
         let mut headers = [EMPTY_HEADER; MAX_HEADERS];
         let (length, part) = if b"HTTP/".starts_with(&self.buffer[..self.buffer.len().min(5)]) {
@@ -114,15 +120,16 @@ impl Parser {
                 return Some(Status::Partial);
             };
             let code = response.code?;
-            // `100 Continue` precedes the real response.
             let start = format!("{code} {}", response.reason.unwrap_or_default());
+            // An interim response, such as `100 Continue`, precedes the real one and is not returned.
             self.head = (code >= 200).then(|| Parsed {
                 start,
                 headers: owned(response.headers),
                 ..Parsed::default()
             });
-            let until_closed = if matches!(code, ..200 | 204 | 304) { 0 } else { usize::MAX };
-            (length, framing(response.headers, until_closed)?)
+            // Without a length, a body lasts until the connection closes, unless the status rules out a body.
+            let default_length = if matches!(code, ..200 | 204 | 304) { 0 } else { usize::MAX };
+            (length, first_body_part(response.headers, default_length)?)
         } else {
             let mut request = httparse::Request::new(&mut headers);
             let Some(length) = complete(request.parse(&self.buffer).ok()?) else {
@@ -134,7 +141,7 @@ impl Parser {
                 headers: owned(request.headers),
                 ..Parsed::default()
             });
-            (length, framing(request.headers, 0)?)
+            (length, first_body_part(request.headers, 0)?)
         };
         Some(Status::Complete((length, part)))
     }
@@ -154,7 +161,8 @@ fn complete<T>(status: Status<T>) -> Option<T> {
     }
 }
 
-fn framing(headers: &[Header], default_length: usize) -> Option<Part> {
+/// Returns the first part of the body that follows these headers.
+fn first_body_part(headers: &[Header], default_length: usize) -> Option<Part> {
     let find = |name: &str| headers.iter().find(|header| header.name.eq_ignore_ascii_case(name));
     Some(match (find("transfer-encoding"), find("content-length")) {
         (Some(_), _) => Part::ChunkSize,

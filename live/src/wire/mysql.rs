@@ -1,4 +1,4 @@
-//! MySQL's classic protocol, and its locks and rows.
+//! Decodes and edits MySQL's classic protocol, and reads a server's locks and rows.
 
 mod client;
 mod decoder;

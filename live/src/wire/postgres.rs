@@ -1,4 +1,4 @@
-//! PostgreSQL's protocol, version 3, and its locks and rows.
+//! Decodes and edits PostgreSQL's protocol, version 3, and reads a server's locks and rows.
 
 mod client;
 mod decoder;

@@ -1,4 +1,4 @@
-//! The keys of Redis and Valkey servers.
+//! Reads and removes the keys of Redis and Valkey servers, and decodes their protocol, RESP.
 
 mod decoder;
 mod frame;
@@ -16,9 +16,12 @@ pub(crate) use decoder::{READS, Resp};
 pub(crate) use frame::Frame;
 pub(crate) use monitor::Monitor;
 
-/// Returns the name, value, time to live and deadline of each record, in every database. One script sees one instant.
-/// A member of a collection is a record, because several clients may share the key.
-/// With a second argument, it also removes the record of that name. Redis 6 has no `PEXPIRETIME`, and a cluster only one database.
+/// A script that returns the name, value, time to live and deadline of each record whose key matches `ARGV[1]`, in
+/// every database. A script is atomic, so all records are from one instant. A member of a collection is a record of
+/// its own, because several clients may share the key.
+///
+/// With `ARGV[2]`, it also removes the record of that name. The two `pcall`s are needed because a cluster has only
+/// one database, and Redis 6 has no `PEXPIRETIME`.
 const READ_KEYS: &str = "
 local records = {}
 for db = 0, 15 do
@@ -50,6 +53,7 @@ for db = 0, 15 do
 end
 return records";
 
+/// A script that deletes every key that has an expiry.
 const EXPIRE_ALL: &str = "
 for db = 0, 15 do
     if redis.pcall('select', db).err then break end
@@ -62,8 +66,10 @@ return 0";
 pub(crate) struct Redis {
     /// The port of each node, and the open connection to it.
     nodes: Vec<(u16, Mutex<Option<TcpStream>>)>,
-    /// One for each node, or none if other runs share the servers, whose scripts it would mix in.
+    /// One for each node. There are none if other runs share the servers, because a monitor would record their
+    /// scripts too.
     monitors: Vec<Mutex<Monitor>>,
+    /// The glob pattern of the keys to read.
     pattern: String,
     /// The hash slots of each primary of a cluster. These are the first nodes.
     shards: Vec<Range<u16>>,
@@ -74,8 +80,10 @@ impl Redis {
     pub(crate) fn new(ports: impl Iterator<Item = u16>, lock: Option<&str>) -> Self {
         let pattern = lock.map_or_else(|| "*".to_owned(), |name| format!("*{name}*"));
         let nodes = Vec::from_iter(ports.map(|port| (port, Mutex::default())));
-        let monitors =
-            nodes.iter().filter(|_| lock.is_none()).map(|it| Mutex::new(Monitor::new(it.0))).collect();
+        let monitors = match lock {
+            None => nodes.iter().map(|(port, _)| Mutex::new(Monitor::new(*port))).collect(),
+            Some(_) => Vec::new(),
+        };
         Self { nodes, monitors, pattern, shards: Vec::new() }
     }
 
@@ -84,6 +92,7 @@ impl Redis {
         Self { shards, ..self }
     }
 
+    /// Returns the nodes that hold the keys of a store: all primaries of a cluster, or else the node itself.
     fn nodes_of(&self, store: usize) -> Range<usize> {
         if self.has_one_store() { 0..self.shards.len() } else { store..store + 1 }
     }
@@ -95,6 +104,7 @@ impl Redis {
         records.iter().map(record).collect()
     }
 
+    /// Runs a command on a node, past the proxies. Returns `None` if the node does not respond.
     pub(crate) fn call(&self, node: usize, arguments: &[&str]) -> Option<Frame> {
         let (port, connection) = &self.nodes[node];
         let mut connection = lock(connection);
@@ -123,7 +133,9 @@ impl Wire for Redis {
     }
 
     fn record_scripts(&self, node: usize) {
-        self.monitors.get(node).into_iter().for_each(|it| lock(it).start());
+        if let Some(monitor) = self.monitors.get(node) {
+            lock(monitor).start();
+        }
     }
 
     fn script_commands(&self, node: usize) -> Option<Vec<Request>> {
@@ -139,7 +151,7 @@ impl Wire for Redis {
     }
 
     fn refuse_writes(&self, node: usize, refuses: bool) -> bool {
-        // An audit's servers have no replicas.
+        // An audit's servers have no replicas, so a node that requires one refuses every write.
         let command = ["CONFIG", "SET", "min-replicas-to-write", if refuses { "1" } else { "0" }];
         matches!(self.call(node, &command), Some(Frame::Text(_)))
     }
@@ -149,6 +161,7 @@ impl Wire for Redis {
     }
 }
 
+/// Converts an element of the result of [`READ_KEYS`]. A negative time means that the key has no expiry.
 fn record(frame: &Frame) -> Option<(String, Record)> {
     let Frame::List(fields) = frame else { return None };
     let [Frame::Text(name), Frame::Text(value), Frame::Number(ttl_ms), Frame::Number(deadline_ms)] =
@@ -165,8 +178,10 @@ fn record(frame: &Frame) -> Option<(String, Record)> {
     Some((name.clone(), record))
 }
 
+/// Sends a command and reads its response. Returns the stream for reuse, unless it has failed.
 fn exchange(mut stream: TcpStream, arguments: &[&str]) -> Option<(TcpStream, Frame)> {
-    let body: String = arguments.iter().map(|it| format!("${}\r\n{it}\r\n", it.len())).collect();
+    let body: String =
+        arguments.iter().map(|argument| format!("${}\r\n{argument}\r\n", argument.len())).collect();
     stream.write_all(format!("*{}\r\n{body}", arguments.len()).as_bytes()).ok()?;
     let (mut bytes, mut chunk) = (Vec::new(), [0; 4096]);
     loop {

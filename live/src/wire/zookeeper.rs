@@ -1,4 +1,4 @@
-//! ZooKeeper's client protocol, and its znodes.
+//! Decodes ZooKeeper's client protocol, and reads and removes its znodes.
 
 mod decoder;
 mod packet;

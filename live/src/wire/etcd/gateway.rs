@@ -1,4 +1,4 @@
-//! The JSON gateway, over HTTP/1.1.
+//! Pairs the requests and responses of one connection to etcd's JSON gateway, which uses HTTP/1.1.
 
 use std::collections::VecDeque;
 

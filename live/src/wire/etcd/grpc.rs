@@ -1,4 +1,4 @@
-//! gRPC over HTTP/2 without TLS (RFC 9113).
+//! Pairs the requests and responses of one gRPC connection to etcd, which uses HTTP/2 without TLS (RFC 9113).
 
 use std::collections::{HashMap, VecDeque};
 use std::mem;
@@ -10,15 +10,24 @@ use crate::wire::{Decoder, Request, Response};
 /// The bytes with which a client opens the connection.
 pub(super) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
+// The types of frames.
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
 const RST_STREAM: u8 = 3;
 const CONTINUATION: u8 = 9;
 
+// The flags of a frame.
 const END_STREAM: u8 = 0x1;
 const END_HEADERS: u8 = 0x4;
 const PADDED: u8 = 0x8;
 const PRIORITY: u8 = 0x20;
+
+/// The bytes of a frame's length, type, flags and stream.
+const FRAME_HEADER_LENGTH: usize = 9;
+/// The bytes of the stream dependency and weight in a `HEADERS` frame with the flag [`PRIORITY`].
+const PRIORITY_LENGTH: usize = 5;
+/// The bytes of a gRPC message's compression flag and length.
+const MESSAGE_HEADER_LENGTH: usize = 5;
 
 /// A connection after its preface.
 #[derive(Default)]
@@ -32,12 +41,15 @@ pub(super) struct Connection {
     cancelled: Vec<Response>,
 }
 
+/// One call. A streaming call, such as `LeaseKeepAlive`, carries several requests.
 struct Stream {
     method: Method,
+    /// The requests that await a response, oldest first.
     pending: VecDeque<u64>,
 }
 
 impl Connection {
+    /// Forgets a stream, and returns a failure for each of its requests that has no response.
     fn close(&mut self, stream: u32, reason: &str) -> Vec<Response> {
         let pending = self.streams.remove(&stream).map(|stream| stream.pending).unwrap_or_default();
         pending.into_iter().map(|id| failure(id, reason)).collect()
@@ -78,6 +90,7 @@ impl Decoder for Connection {
                     responses
                         .extend(pending.pop_front().map(|id| method.response(id, Message::Bytes(&message))));
                 }
+                // The trailers end a call.
                 (Event::Headers(headers), _) if headers.contains_key("grpc-status") => {
                     let reason = headers.get("grpc-message").filter(|text| !text.is_empty());
                     responses.extend(self.close(number, reason.map_or("the stream ended", String::as_str)));
@@ -101,7 +114,7 @@ enum Event {
 #[derive(Default)]
 struct Direction {
     frames: Vec<u8>,
-    /// It has no limit on the size of its table: the two sides agree on one, and an observer has none to enforce.
+    /// Its table has no size limit: the two sides agree on one, and an observer need not enforce it.
     hpack: loona_hpack::Decoder<'static>,
     header_block: Vec<u8>,
     /// The incomplete message of each stream.
@@ -113,11 +126,11 @@ impl Direction {
     fn decode(&mut self, chunk: &[u8], events: &mut Vec<(u32, Event)>) -> Option<()> {
         self.frames.extend(chunk);
         while let Some(&[l0, l1, l2, kind, flags, s0, s1, s2, s3]) = self.frames.first_chunk() {
-            let end = 9 + u32::from_be_bytes([0, l0, l1, l2]) as usize;
+            let end = FRAME_HEADER_LENGTH + u32::from_be_bytes([0, l0, l1, l2]) as usize;
             if self.frames.len() < end {
                 break;
             }
-            let payload: Vec<_> = self.frames.drain(..end).skip(9).collect();
+            let payload: Vec<_> = self.frames.drain(..end).skip(FRAME_HEADER_LENGTH).collect();
             let stream = u32::from_be_bytes([s0 & 0x7f, s1, s2, s3]);
             match kind {
                 DATA => {
@@ -128,7 +141,7 @@ impl Direction {
                     }
                 }
                 HEADERS => {
-                    let priority = if flags & PRIORITY == 0 { 0 } else { 5 };
+                    let priority = if flags & PRIORITY == 0 { 0 } else { PRIORITY_LENGTH };
                     self.header_block = without_padding(&payload, flags)?.get(priority..)?.to_vec();
                 }
                 CONTINUATION => self.header_block.extend(payload),
@@ -160,10 +173,13 @@ fn without_padding(payload: &[u8], flags: u8) -> Option<&[u8]> {
     rest.get(..rest.len().checked_sub(padding.into())?)
 }
 
+/// Removes the first gRPC message from a stream's data if it is complete.
 fn take_message(data: &mut Vec<u8>) -> Option<Vec<u8>> {
-    let &[compression, length @ ..] = data.first_chunk::<5>()?;
-    let end = 5 + u32::from_be_bytes(length) as usize;
-    let message = data.get(5..end).map(|body| if compression == 0 { body.to_vec() } else { Vec::new() })?;
+    let &[compression, length @ ..] = data.first_chunk::<MESSAGE_HEADER_LENGTH>()?;
+    let end = MESSAGE_HEADER_LENGTH + u32::from_be_bytes(length) as usize;
+    let message = data
+        .get(MESSAGE_HEADER_LENGTH..end)
+        .map(|body| if compression == 0 { body.to_vec() } else { Vec::new() })?;
     data.drain(..end);
     Some(message)
 }

@@ -60,8 +60,10 @@ impl<'a> Message<'a> {
     }
 }
 
+/// Reads the number and the value of a Protocol Buffers field.
 fn next_field<'a>(rest: &mut &'a [u8]) -> Option<(u64, Message<'a>)> {
     let tag = varint(rest)?;
+    // The low three bits of the tag are the wire type: varint, 64 bits, length-delimited or 32 bits.
     let length = match tag & 7 {
         0 => return Some((tag >> 3, Message::Varint(varint(rest)?))),
         1 => 8,
@@ -72,6 +74,7 @@ fn next_field<'a>(rest: &mut &'a [u8]) -> Option<(u64, Message<'a>)> {
     Some((tag >> 3, Message::Bytes(rest.split_off(..length)?)))
 }
 
+/// Reads an integer of up to ten bytes. Each holds seven bits, the lowest first, and only the last is below `0x80`.
 fn varint(rest: &mut &[u8]) -> Option<u64> {
     let last = rest.iter().take(10).position(|&byte| byte < 0x80)?;
     Some(rest.split_off(..=last)?.iter().rev().fold(0, |value, &byte| value << 7 | u64::from(byte & 0x7f)))

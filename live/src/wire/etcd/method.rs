@@ -56,6 +56,7 @@ impl Method {
         }
     }
 
+    /// Describes a request by its method and its most telling field.
     pub(super) fn request(&self, id: u64, message: Message) -> Request {
         let key = |message: Message, field| shorten(&message.text(field), KEY_WIDTH);
         let subject = match self.name.as_str() {
@@ -65,12 +66,15 @@ impl Method {
             "LeaseRevoke" | "LeaseKeepAlive" | "LeaseTimeToLive" => {
                 format!("{:x}", message.integer((1, "ID")))
             }
-            "Watch" => message.get(CREATE_WATCH).map_or("cancel".to_owned(), |it| key(it, KEY)),
+            "Watch" => message.get(CREATE_WATCH).map_or("cancel".to_owned(), |watch| key(watch, KEY)),
             "Txn" => {
                 let condition = message.get((1, "compare")).map_or("", |_| "compare, then ");
+                // Only the first operation of the branch for success is shown.
                 let first = message.get((2, "success"));
                 let operation = OPERATIONS.iter().find_map(|&(name, field)| Some((name, first?.get(field)?)));
-                operation.map_or(String::new(), |(name, it)| format!("{condition}{name} {}", key(it, KEY)))
+                operation.map_or(String::new(), |(name, request)| {
+                    format!("{condition}{name} {}", key(request, KEY))
+                })
             }
             _ => String::new(),
         };

@@ -13,7 +13,7 @@ use super::message::Message;
 use crate::wire::http::Parser;
 use crate::wire::{Record, Snapshot, connect, uninterrupted};
 
-/// Each query of a lease costs a round trip to the leader.
+/// The time for which a lease's remaining time is cached. Each query costs a round trip to the leader.
 const LEASE_QUERY_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(super) struct Reader {
@@ -42,10 +42,12 @@ impl Reader {
             .or_else(|| self.read_with(Client::connect(self.port)?))
     }
 
+    /// Deletes a key through the connection of the last read.
     pub(super) fn remove(&mut self, key: &str) -> Option<()> {
         self.client.as_mut()?.post("kv/deleterange", &json!({ "key": STANDARD.encode(key) })).map(drop)
     }
 
+    /// Reads all keys. The client is kept for the next read only if this one succeeds.
     fn read_with(&mut self, mut client: Client) -> Option<Snapshot> {
         // From key `\0` to `\0` means all keys. The read is linearizable, so it includes writes through other members.
         let range = client.post("kv/range", &json!({ "key": "AA==", "range_end": "AA==" }))?;
@@ -80,7 +82,8 @@ impl Reader {
         // etcd rounds the time down to whole seconds. It is negative once the lease has expired.
         let response = client.post("lease/timetolive", &json!({ "ID": id.to_string() }))?;
         let seconds = Message::Json(&response).integer((3, "TTL")).try_into().unwrap_or(0);
-        let earliest_end = (now + Duration::from_secs(seconds)).max(known.map_or(now, |it| it.earliest_end));
+        let earliest_end =
+            (now + Duration::from_secs(seconds)).max(known.map_or(now, |lease| lease.earliest_end));
         self.leases.insert(id, Lease { queried: now, earliest_end });
         Some(earliest_end)
     }
@@ -96,6 +99,7 @@ impl Client {
         Some(Self { stream: connect(port)?, parser: Parser::default() })
     }
 
+    /// Calls a method. Returns `None` unless it succeeds, which the response shows by its `header`.
     fn post(&mut self, path: &str, body: &Value) -> Option<Value> {
         let body = body.to_string();
         let head =

@@ -1,3 +1,5 @@
+//! The decoding of etcd's two protocols, and the keys that are read from a real cluster.
+
 use std::process::Command;
 use std::time::Duration;
 

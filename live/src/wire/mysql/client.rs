@@ -35,6 +35,7 @@ impl Client {
         let flags =
             FOUND_ROWS | WITH_DATABASE | PROTOCOL_41 | SECURE_CONNECTION | MULTI_STATEMENTS | PLUGIN_AUTH;
         let names = format!("{user}\0\0{DATABASE}\0caching_sha2_password\0");
+        // The capabilities, a maximum packet size of 16 MiB, the character set, a filler, and the names.
         let login = [&flags.to_le_bytes()[..4], &[0, 0, 0, 1, UTF8MB4], &[0; 23], names.as_bytes()];
         client.write(1, &login.concat())?;
         client.reply(Expected::Login).ok().map(|_| client)

@@ -10,6 +10,7 @@ use crate::wire::returned::{Returned, UNREAD};
 use crate::wire::sql::{Activity, Dialect, Kind, Statement, WIDTH, statements};
 use crate::wire::{Answer, Decoder, Request, Response, Summary, shorten};
 
+// The first byte of each command: `COM_QUIT`, `COM_QUERY` and so on.
 pub(super) const QUIT: u64 = 0x01;
 pub(super) const QUERY: u64 = 0x03;
 const FIELD_LIST: u64 = 0x04;
@@ -30,6 +31,7 @@ pub(crate) struct Connection {
     received: Vec<u8>,
     /// The client's capabilities, once it has sent them.
     flags: Option<u64>,
+    /// The prepared statements, by the server's identifier.
     prepared: HashMap<u64, Prepared>,
     activity: Activity,
     is_in_transaction: bool,
@@ -76,12 +78,18 @@ impl Connection {
         while let Some((sequence, payload)) = take(&mut self.sent) {
             let mut fields = Fields(&payload);
             if self.flags.is_none() {
-                self.flags = Some(fields.int(4).filter(|it| it & OPAQUE == 0 && it & PROTOCOL_41 != 0)?);
+                // The first packet is the login. An encrypted or compressed connection cannot be decoded.
+                let flags = fields.int(4)?;
+                if flags & OPAQUE != 0 || flags & PROTOCOL_41 == 0 {
+                    return None;
+                }
+                self.flags = Some(flags);
                 let reply = Reply::new(Expected::Login, false, false);
                 self.pending.push_back(Pending { id: None, reply, sql: String::new() });
-            // Other packets continue an authentication, or carry a file.
             } else if sequence == 0 {
+                // Only the first packet of a sequence is a command. Others continue an authentication, or carry a file.
                 match fields.int(1)? {
+                    // The server does not respond to these three.
                     QUIT | SEND_LONG_DATA => {}
                     CLOSE => _ = self.prepared.remove(&fields.int(4)?),
                     command => requests.push(self.request(command, fields)?),
@@ -108,8 +116,11 @@ impl Connection {
             _ => (Expected::Ignored(1), named("another command", Kind::Setup)),
         };
         // JDBC code often ends a transaction by turning autocommit on again.
-        for statement in batch.iter_mut().filter(|it| self.is_in_transaction && it.kind == Kind::Setup) {
-            if statement.signature.to_lowercase().contains("autocommit =") {
+        for statement in &mut batch {
+            if self.is_in_transaction
+                && statement.kind == Kind::Setup
+                && statement.signature.to_lowercase().contains("autocommit =")
+            {
                 statement.kind = Kind::End;
             }
         }
@@ -119,6 +130,7 @@ impl Connection {
         Some(self.activity.request(self.last_id, &batch))
     }
 
+    /// Reads the statements of a `COM_QUERY`, after skipping its attributes.
     fn query(&self, mut fields: Fields) -> Option<Vec<Statement>> {
         if self.has(QUERY_ATTRIBUTES) {
             let (attributes, _sets) = (fields.count()?, fields.count()?);
@@ -127,11 +139,13 @@ impl Connection {
         Some(statements(Dialect::Mysql, &fields.rest(), &[]))
     }
 
+    /// Reads a `COM_STMT_EXECUTE`, and returns its statement with the values of the parameters.
     fn execute(&mut self, mut fields: Fields) -> Option<Vec<Statement>> {
         let has_names = self.has(QUERY_ATTRIBUTES);
         let Some(prepared) = self.prepared.get_mut(&fields.int(4)?) else {
             return Some(vec![Statement::named("COM_STMT_EXECUTE", Kind::Work)]);
         };
+        // The cursor flags and the iteration count.
         fields.bytes(5)?;
         let count = if has_names { fields.count().unwrap_or(0) } else { prepared.parameters };
         // The values are only shown, and one that was sent in advance leaves the others unreadable.
@@ -176,10 +190,12 @@ fn parameters(
         return Some(Vec::new());
     }
     let nulls = fields.bytes(count.div_ceil(8))?;
+    // This flag says that the types follow. Otherwise, those of the last execution apply.
     if fields.int(1)? == 1 {
         let mut kind = || fields.int(2).filter(|_| !has_names || fields.string().is_some());
         *types = (0..count).map(|_| kind()).collect::<Option<_>>()?;
     }
+    // The low byte of a type is its code, and the highest bit marks an unsigned integer.
     let value = |(index, kind): (usize, &u64)| match nulls.get(index / 8)? >> (index % 8) & 1 {
         1 => Some(Value::Null.into_literal()),
         _ => fields.binary_value(kind & 0xff, kind & 0x8000 != 0).map(Value::into_literal),
@@ -196,6 +212,7 @@ fn summarise(reply: &Reply) -> Summary {
     if reply.error.is_some() { Summary { answer: Answer::Error, ..summary } } else { summary }
 }
 
+/// Returns the last result that has columns.
 fn returned(reply: &Reply) -> Option<Returned> {
     let table = reply.tables.iter().rfind(|table| !table.columns.is_empty())?;
     let columns = table.columns.iter().map(|column| column.name.clone()).collect();
@@ -204,17 +221,18 @@ fn returned(reply: &Reply) -> Option<Returned> {
     Some(returned)
 }
 
+/// Returns the short form of a response: the row count or first value of each result, and the error.
 fn describe(reply: &Reply) -> String {
     let rows = |count: u64| format!("{count} row{}", if count == 1 { "" } else { "s" });
-    let result = |table: &Table| match (
-        table.matched.or(table.affected),
-        table.rows.first().and_then(|row| row.first()),
-    ) {
-        (Some(count), _) => format!("OK, {}", rows(count)),
-        (None, Some(value)) if !value.is_empty() && value != UNREAD => {
-            format!("{value} ({})", rows(table.rows.len() as u64))
+    let result = |table: &Table| {
+        if let Some(written) = table.matched.or(table.affected) {
+            return format!("OK, {}", rows(written));
         }
-        (None, _) => rows(table.rows.len() as u64),
+        let count = rows(table.rows.len() as u64);
+        match table.rows.first().and_then(|row| row.first()) {
+            Some(value) if !value.is_empty() && value != UNREAD => format!("{value} ({count})"),
+            _ => count,
+        }
     };
     let error = reply.error.iter().map(|(code, message)| format!("ERROR {code}: {message}"));
     let parts: Vec<_> = reply.tables.iter().map(result).chain(error).collect();

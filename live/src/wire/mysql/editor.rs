@@ -6,6 +6,7 @@ use super::packet::{Fields, frame, take};
 use super::reply::{Expected, Reply};
 use crate::wire::Editor;
 
+/// The [`Editor`] of one MySQL connection.
 #[derive(Default)]
 pub(crate) struct Messages {
     sent: Vec<u8>,
@@ -23,14 +24,18 @@ impl Editor for Messages {
         let mut complete = Vec::new();
         self.sent.extend(chunk);
         while let Some((sequence, payload)) = take(&mut self.sent) {
+            // The first packet is the login, which has the client's capabilities.
             if self.query_start.is_empty() {
                 let flags = Fields(&payload).int(4).unwrap_or_default();
                 let has_attributes = flags & QUERY_ATTRIBUTES != 0;
                 self.has_eof = flags & DEPRECATE_EOF == 0;
+                // The two bytes mean no attributes, in one set.
                 self.query_start = if has_attributes { vec![QUERY as u8, 0, 1] } else { vec![QUERY as u8] };
             }
+            // Edits the SQL after `start`. Returns `None` if the payload begins otherwise, or is not UTF-8.
             let with_sql = |start: &[u8]| {
-                Some(frame(0, start, edit(str::from_utf8(payload.strip_prefix(start)?).ok()?).as_bytes()))
+                let sql = str::from_utf8(payload.strip_prefix(start)?).ok()?;
+                Some(frame(0, start, edit(sql).as_bytes()))
             };
             let edited = match sequence {
                 0 if payload == [QUIT as u8] => {
@@ -57,6 +62,7 @@ impl Editor for Messages {
         let reply = self.reply.get_or_insert_with(|| Reply::new(Expected::Result, self.has_eof, false));
         loop {
             let (_, payload) = take(received)?;
+            // A malformed packet ends the response too.
             if reply.add(&payload) != Some(false) {
                 return Some(self.reply.take()?.error.map_or(Ok(()), |(_, message)| Err(message)));
             }

@@ -1,4 +1,4 @@
-//! The framing and the fields of packets.
+//! Splits MySQL's byte stream into packets, and reads the fields of their payloads.
 
 use crate::wire::returned::UNREAD;
 
@@ -13,6 +13,7 @@ pub(super) mod capability {
     pub(crate) const TLS: u64 = 1 << 11;
     /// zlib or zstd.
     pub(crate) const COMPRESSION: u64 = 1 << 5 | 1 << 26;
+    /// The variants whose packets cannot be decoded.
     pub(in super::super) const OPAQUE: u64 = TLS | COMPRESSION;
     pub(in super::super) const SECURE_CONNECTION: u64 = 1 << 15;
     pub(in super::super) const MULTI_STATEMENTS: u64 = 1 << 16;
@@ -21,14 +22,15 @@ pub(super) mod capability {
     pub(in super::super) const QUERY_ATTRIBUTES: u64 = 1 << 27;
 }
 
-/// Removes the first payload from `buffer` if it is complete, and returns it after its sequence number.
+/// Removes the first payload from `buffer` if it is complete, and returns its sequence number and its bytes.
 pub(super) fn take(buffer: &mut Vec<u8>) -> Option<(u8, Vec<u8>)> {
     let (mut rest, mut parts) = (Fields(buffer), Vec::new());
     while parts.last().is_none_or(|part: &&[u8]| part.len() == CONTINUED) {
         let (length, _sequence) = (rest.int(3)?, rest.int(1)?);
         parts.push(rest.bytes(length)?);
     }
-    let (packet, end) = ((buffer[3], parts.concat()), buffer.len() - rest.0.len());
+    let packet = (buffer[3], parts.concat());
+    let end = buffer.len() - rest.0.len();
     buffer.drain(..end);
     Some(packet)
 }
@@ -56,6 +58,7 @@ impl<'a> Fields<'a> {
         self.0.split_off(..usize::try_from(length).ok()?)
     }
 
+    /// Reads a little-endian integer of `length` bytes.
     pub(super) fn int(&mut self, length: u64) -> Option<u64> {
         Some(self.bytes(length)?.iter().rfold(0, |sum, &byte| sum << 8 | u64::from(byte)))
     }
@@ -81,6 +84,7 @@ impl<'a> Fields<'a> {
         String::from_utf8_lossy(self.0).into_owned()
     }
 
+    /// Reads a value of a text row, where the byte `0xfb` is `NULL`.
     pub(super) fn text_value(&mut self) -> Option<Value> {
         if self.0.first() == Some(&0xfb) {
             self.int(1).map(|_| Value::Null)
@@ -92,13 +96,15 @@ impl<'a> Fields<'a> {
     /// Reads a value of a prepared statement, by its `enum_field_types`.
     pub(super) fn binary_value(&mut self, kind: u64, is_unsigned: bool) -> Option<Value> {
         let length = match kind {
-            1 => 1,
-            2 | 13 => 2,
-            3 | 9 => 4,
-            8 => 8,
+            1 => 1,      // TINY
+            2 | 13 => 2, // SHORT, YEAR
+            3 | 9 => 4,  // LONG, INT24
+            8 => 8,      // LONGLONG
+            // FLOAT and DOUBLE
             4 => return Some(Value::Number(f32::from_le_bytes(self.bytes(4)?.try_into().ok()?).to_string())),
             5 => return Some(Value::Number(f64::from_bits(self.int(8)?).to_string())),
             6 => return Some(Value::Null),
+            // TIMESTAMP, DATE, TIME and DATETIME
             7 | 10..=12 => return self.string().map(|_| Value::Unread),
             _ => return self.string().map(Value::Text),
         };
@@ -106,6 +112,7 @@ impl<'a> Fields<'a> {
         Some(Value::Number(if is_unsigned {
             bits.to_string()
         } else {
+            // The two shifts extend the sign.
             ((bits << unused) as i64 >> unused).to_string()
         }))
     }
@@ -120,6 +127,7 @@ impl Value {
         }
     }
 
+    /// Returns the value as an SQL literal, or `None` if it was not decoded.
     pub(super) fn into_literal(self) -> Option<String> {
         match self {
             Self::Text(text) => Some(format!("'{}'", text.replace('\'', "''"))),

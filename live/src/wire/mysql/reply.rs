@@ -1,12 +1,21 @@
-//! Assembles the packets of one response.
+//! Assembles the packets of one MySQL response. They have no types, so each is read by what must come next.
 
 use super::packet::{CONTINUED, Fields, Value};
 
+// The flags of the server's status.
 const IN_TRANSACTION: u64 = 1;
 const MORE_RESULTS: u64 = 1 << 3;
 const CURSOR_EXISTS: u64 = 1 << 6;
+
+// The flags of a column.
 const PRIMARY_KEY: u64 = 1 << 1;
 const UNSIGNED: u64 = 1 << 5;
+
+// The first bytes that mark a packet's kind.
+const OK: u8 = 0;
+const LOCAL_FILE: u8 = 0xfb;
+const EOF: u8 = 0xfe;
+const ERROR: u8 = 0xff;
 
 /// The next packet of a response.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -23,6 +32,7 @@ pub(super) enum Expected {
     Columns(u64),
     EndOfColumns,
     Rows,
+    /// The response is complete.
     Nothing,
 }
 
@@ -46,7 +56,8 @@ pub(crate) struct Column {
 }
 
 impl Column {
-    /// Without a primary key, MySQL marks the first unique index that cannot be `NULL`.
+    /// Returns `true` if the column is part of the primary key. Without one, MySQL marks the first unique index that
+    /// cannot be `NULL`.
     pub(super) fn is_key(&self) -> bool {
         self.flags & PRIMARY_KEY != 0
     }
@@ -54,15 +65,18 @@ impl Column {
     fn parse(mut fields: Fields) -> Option<Self> {
         // The catalogue, the database, two names of the table and two of the column.
         let mut names: Vec<_> = (0..6).map(|_| fields.string()).collect::<Option<_>>()?;
+        // The length of the fixed fields, the character set and the column's length.
         fields.bytes(7)?;
         Some(Self { name: names.swap_remove(4), kind: fields.int(1)?, flags: fields.int(2)? })
     }
 }
 
+/// A response, as far as it has arrived.
 pub(super) struct Reply {
     expected: Expected,
     /// Whether the client gets `EOF` packets after definitions and rows.
     has_eof: bool,
+    /// Whether rows are in the binary format of prepared statements.
     is_binary: bool,
     current: Table,
     pub(super) tables: Vec<Table>,
@@ -95,31 +109,35 @@ impl Reply {
         let (&first, rest) = payload.split_first()?;
         let (mut whole, mut rest) = (Fields(payload), Fields(rest));
         self.expected = match (self.expected, first) {
-            (_, 0xff) => {
+            (_, ERROR) => {
                 let code = rest.int(2)?;
                 // The SQLSTATE is missing before the handshake.
                 rest.bytes(if rest.0.starts_with(b"#") { 6 } else { 0 })?;
                 self.error = Some((code, rest.rest()));
                 Nothing
             }
-            (Login, 0) | (Ignored(..=1) | Nothing, _) => Nothing,
+            (Login, OK) | (Ignored(..=1) | Nothing, _) => Nothing,
             (Login, _) => Login,
             (Ignored(left), _) => Ignored(left - 1),
             (Prepared, _) => {
                 let (id, columns, parameters) = (rest.int(4)?, rest.int(2)?, rest.int(2)?);
                 self.prepared = Some((id, parameters));
                 let packets = |count: u64| count + u64::from(self.has_eof && count > 0);
-                Some(packets(columns) + packets(parameters)).filter(|left| *left > 0).map_or(Nothing, Ignored)
+                match packets(columns) + packets(parameters) {
+                    0 => Nothing,
+                    definitions => Ignored(definitions),
+                }
             }
-            (Result, 0) => {
+            (Result, OK) => {
                 self.current.affected = Some(Fields(rest.0).count()?);
                 let information = Fields(rest.0).rest();
-                let matched = information.split_once("Rows matched: ").and_then(|it| it.1.split(' ').next());
-                self.current.matched = matched.and_then(|it| it.parse().ok());
+                let matched =
+                    information.split_once("Rows matched: ").and_then(|(_, after)| after.split(' ').next());
+                self.current.matched = matched.and_then(|digits| digits.parse().ok());
                 self.finish(status(rest, false)?)
             }
             // The server asks for a local file, and responds once it has it.
-            (Result, 0xfb) => Result,
+            (Result, LOCAL_FILE) => Result,
             (Result, _) => Columns(whole.count()?),
             (Columns(left), _) => {
                 self.current.columns.push(Column::parse(whole)?);
@@ -130,10 +148,12 @@ impl Reply {
                 }
             }
             (EndOfColumns, _) => match status(rest, true)? {
+                // The rows of a cursor are fetched by separate commands.
                 status if status & CURSOR_EXISTS != 0 => self.finish(status),
                 _ => Rows,
             },
-            (Rows, 0xfe) if payload.len() < CONTINUED => self.finish(status(rest, self.has_eof)?),
+            // A row can begin with the same byte, but only if it fills its packet.
+            (Rows, EOF) if payload.len() < CONTINUED => self.finish(status(rest, self.has_eof)?),
             (Rows, _) => {
                 let row = if self.is_binary { self.binary_row(rest)? } else { self.text_row(whole)? };
                 self.current.rows.push(row.into_iter().map(Value::into_text).collect());
@@ -143,6 +163,7 @@ impl Reply {
         Some(self.expected == Nothing)
     }
 
+    /// Ends the result of one statement.
     fn finish(&mut self, status: u64) -> Expected {
         self.tables.push(std::mem::take(&mut self.current));
         self.is_in_transaction = Some(status & IN_TRANSACTION != 0);
@@ -172,8 +193,10 @@ impl Reply {
 /// Reads the server's status from an `EOF` or `OK` packet, after its first byte.
 fn status(mut fields: Fields, is_eof: bool) -> Option<u64> {
     if is_eof {
+        // The number of warnings.
         fields.int(2)?;
     } else {
+        // The affected rows and the last inserted ID.
         fields.count().and_then(|_| fields.count())?;
     }
     fields.int(2)

@@ -5,7 +5,7 @@ use super::client::{Client, Failure};
 use crate::wire::Snapshot;
 use crate::wire::sql::{Session, Stored, Tables};
 
-/// These override any global value that a client sets.
+/// The settings of the reader's session. They override any global value that a client sets.
 const SETTINGS: &str = "SET autocommit = 1, transaction_isolation = 'READ-COMMITTED', wait_timeout = 28800, \
     time_zone = '+00:00', sql_select_limit = DEFAULT, max_execution_time = 0";
 
@@ -54,19 +54,22 @@ impl Reader {
         })
     }
 
+    /// Deletes the row that had this name in the last read, by matching all its values.
     pub(super) fn remove(&mut self, name: &str) -> Option<()> {
         let (table, key) = name.split_once(" row ")?;
         let value = &self.tables.rows(table).iter().find(|row| row.key == key)?.value;
         let value = value.replace('\\', "\\\\").replace('\'', "''");
-        // A row lock outlasts the timeout of this connection, which must not be the reader's.
+        // The deletion can wait for a row lock until its connection times out, so it does not use the reader's.
         let (mut client, table) = (Client::connect(self.port, &self.user)?, quoted(table));
         client.query(SETTINGS).ok()?;
         let columns = client.query(&format!("SHOW COLUMNS FROM {table}")).ok()?.rows;
-        let columns = Vec::from_iter(columns.iter().map(|it| format!("IFNULL({}, 'NULL')", quoted(&it[0]))));
+        let columns =
+            Vec::from_iter(columns.iter().map(|column| format!("IFNULL({}, 'NULL')", quoted(&column[0]))));
         let row = format!("CONCAT_WS(',', {})", columns.join(", "));
         client.query(&format!("DELETE FROM {table} WHERE {row} = '{value}'")).ok().map(drop)
     }
 
+    /// Reads the locks and the rows. The client is kept for the next read only if this one succeeds.
     fn read_with(&mut self, mut client: Client) -> Option<Snapshot> {
         let (mut snapshot, locks) = (Snapshot::new(), client.query(LOCKS).ok()?.rows);
         for row in &locks {
@@ -85,7 +88,10 @@ impl Reader {
         let tables = client.query(&catalogue).ok()?.rows.concat();
         self.tables.retain(|known| tables.contains(known));
         for table in &tables {
-            if !locks.iter().any(|row| row[1] == *table && row[2] == WRITE_LOCK) {
+            let is_write_locked = locks.iter().any(
+                |row| matches!(&row[..], [_, object, mode, ..] if object == table && mode == WRITE_LOCK),
+            );
+            if !is_write_locked {
                 self.refresh(&mut client, table)?;
             }
             for row in self.tables.rows(table) {

@@ -1,3 +1,5 @@
+//! The decoding of recorded MySQL connections, and the locks that are read from a real server.
+
 use super::*;
 use crate::server::{self, Cluster, Config};
 use crate::wire::capture::{chunks, decode, transcript};
@@ -55,11 +57,14 @@ fn an_encrypted_or_compressed_connection_has_no_requests() {
 fn a_damaged_byte_invents_no_response() {
     for capture in [include_str!("pymysql.capture"), include_str!("connector.capture")] {
         let original = chunks(capture);
-        let places =
-            original.iter().enumerate().flat_map(|(chunk, it)| (0..it.1.len()).map(move |at| (chunk, at)));
+        let places = original
+            .iter()
+            .enumerate()
+            .flat_map(|(chunk, (_, bytes))| (0..bytes.len()).map(move |at| (chunk, at)));
         for ((chunk, at), byte) in places.flat_map(|place| [0, 0xfe].map(|byte| (place, byte))) {
             let mut damaged = original.clone();
-            damaged[chunk].1[at] = byte;
+            let (_, bytes) = &mut damaged[chunk];
+            bytes[at] = byte;
             let (requests, responses) = decode(&offline(), &damaged, |chunk| vec![chunk]);
             assert!(responses.len() <= requests.len());
         }
@@ -69,7 +74,10 @@ fn a_damaged_byte_invents_no_response() {
 #[test]
 fn mysqls_quotes_and_comments_hide_a_semicolon() {
     let found = statements(Dialect::Mysql, "SELECT `a;`, \"b\\\";\", 'c\\';', 1--1 # d;\nFROM t", &[]);
-    assert_eq!(Vec::from_iter(found.iter().map(|it| &it.signature)), ["SELECT `a;` , ? , ? , ? - ? FROM t"]);
+    assert_eq!(
+        Vec::from_iter(found.iter().map(|statement| &statement.signature)),
+        ["SELECT `a;` , ? , ? , ? - ? FROM t"]
+    );
 }
 
 #[test]

@@ -52,6 +52,7 @@ impl Client {
         self.results()
     }
 
+    /// Reads `DataRow`, `ErrorResponse` and `NotificationResponse` messages up to the next `ReadyForQuery`.
     fn results(&mut self) -> Result<Vec<Row>, Failure> {
         let (mut rows, mut error) = (Vec::new(), None);
         let text = |value: Option<&[u8]>| String::from_utf8_lossy(value.unwrap_or_default()).into_owned();

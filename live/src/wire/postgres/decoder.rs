@@ -1,4 +1,7 @@
-//! Pairs each `Query` or `Sync` with its `ReadyForQuery`, and the statements before a `Flush` with their results.
+//! Pairs the requests and responses of one PostgreSQL connection.
+//!
+//! A `Query` or a `Sync` ends a request, and `ReadyForQuery` ends its response. A `Flush` after an `Execute` also ends
+//! a request, whose response ends with the result of its last statement.
 
 use std::collections::{HashMap, VecDeque};
 use std::mem;
@@ -18,6 +21,7 @@ const UUID: i32 = 2950;
 #[derive(Default)]
 pub(crate) struct Connection {
     is_broken: bool,
+    /// Whether the client has sent its `StartupMessage`. Only later messages have a type byte.
     has_started: bool,
     sent: Vec<u8>,
     received: Vec<u8>,
@@ -42,9 +46,12 @@ pub(crate) struct Connection {
     is_skipping: bool,
     /// Whether the next `Sync` replaces one that the server ignored during `COPY`.
     repeats_sync: bool,
+    /// The first column of the current statement's first row.
     first_value: Option<String>,
+    /// The short form of each result in the current response.
     results: Vec<String>,
     result_reader: ResultReader,
+    /// The rows of the last query in the current response.
     returned: Option<Returned>,
     summary: Summary,
 }
@@ -101,6 +108,7 @@ impl Connection {
             self.note_sent(kind, Fields(&body)).ok_or(Malformed)?;
             self.executions += usize::from(kind == b'E');
             let ending = match kind {
+                // `Query`, `FunctionCall`, `Sync` and `Flush`
                 b'Q' | b'F' => Ending::Query,
                 b'S' if !mem::take(&mut self.repeats_sync) => Ending::Sync,
                 b'H' if self.executions > 0 => Ending::Flush(self.executions),
@@ -111,6 +119,7 @@ impl Connection {
         Ok(())
     }
 
+    /// Tracks the statements that a client's message prepares, binds or runs. Returns `None` if it is malformed.
     fn note_sent(&mut self, kind: u8, mut fields: Fields) -> Option<()> {
         match kind {
             0 if NEGOTIATIONS.contains(&fields.i32()?) => self.negotiations += 1,
@@ -118,41 +127,51 @@ impl Connection {
                 self.has_started = true;
                 self.pending.push_back((None, Ending::Query));
             }
+            // `Query`
             b'Q' => {
                 self.result_reader.parse("");
                 self.batch.extend(statements(&fields.string()?, &[]));
             }
+            // `FunctionCall`
             b'F' => self.batch.extend(statements(&format!("CALL function_{}", fields.i32()?), &[])),
+            // `Parse`
             b'P' => {
                 let (name, sql, count) = (fields.string()?, fields.string()?, fields.count()?);
                 self.result_reader.parse(&name);
                 self.prepared.insert(name, (sql, (0..count).map(|_| fields.i32()).collect::<Option<_>>()?));
             }
-            b'B' => {
-                let (portal, name, count) = (fields.string()?, fields.string()?, fields.count()?);
-                let formats: Vec<_> = (0..count).map(|_| fields.count()).collect::<Option<_>>()?;
-                let unknown = || (format!("EXECUTE {name}"), Vec::new());
-                let (sql, types) = self.prepared.get(&name).cloned().unwrap_or_else(unknown);
-                // A single format applies to all parameters.
-                let binary_type =
-                    |index| types.get(index).filter(|_| formats.get(index).or(formats.first()) == Some(&1));
-                let values = fields.values()?.into_iter().enumerate();
-                let parameters =
-                    values.map(|(index, value)| parameter(value, binary_type(index).copied())).collect();
-                self.portals.insert(portal, (sql, parameters));
-                let count = fields.count().unwrap_or_default();
-                self.result_reader.bind(&name, (0..count).map_while(|_| fields.count()).collect());
-            }
+            // `Bind`
+            b'B' => self.bind(fields)?,
+            // `Execute`
             b'E' => self.batch.extend(match self.portals.get(&fields.string()?) {
                 Some((sql, parameters)) => statements(sql, parameters),
                 None => statements("FETCH", &[]),
             }),
+            // `Close`, `Describe`, `Flush`, `Sync`, `Terminate`, the messages of `COPY`, and authentication
             b'C' | b'D' | b'H' | b'S' | b'X' | b'c' | b'd' | b'f' | b'p' => {}
             _ => return None,
         }
         Some(())
     }
 
+    /// Takes the body of a `Bind`, which gives values to the parameters of a prepared statement.
+    fn bind(&mut self, mut fields: Fields) -> Option<()> {
+        let (portal, name, count) = (fields.string()?, fields.string()?, fields.count()?);
+        let formats: Vec<_> = (0..count).map(|_| fields.count()).collect::<Option<_>>()?;
+        let unknown = || (format!("EXECUTE {name}"), Vec::new());
+        let (sql, types) = self.prepared.get(&name).cloned().unwrap_or_else(unknown);
+        // The format 1 is binary. A single format applies to all parameters.
+        let binary_type =
+            |index| types.get(index).filter(|_| formats.get(index).or(formats.first()) == Some(&1));
+        let values = fields.values()?.into_iter().enumerate();
+        let parameters = values.map(|(index, value)| parameter(value, binary_type(index).copied())).collect();
+        self.portals.insert(portal, (sql, parameters));
+        let result_formats = fields.count().unwrap_or_default();
+        self.result_reader.bind(&name, (0..result_formats).map_while(|_| fields.count()).collect());
+        Some(())
+    }
+
+    /// Turns the statements since the last request into a request.
     fn finish_request(&mut self, ending: Ending) -> Request {
         (self.last_id, self.executions) = (self.last_id + 1, 0);
         self.pending.push_back((Some(self.last_id), ending));
@@ -161,7 +180,7 @@ impl Connection {
                 .push(Statement::named("Sync", if self.has_flushed_work { Kind::End } else { Kind::Setup }));
         }
         if let Ending::Flush(_) = ending {
-            self.has_flushed_work |= self.batch.iter().any(|it| it.kind == Kind::Work);
+            self.has_flushed_work |= self.batch.iter().any(|statement| statement.kind == Kind::Work);
         } else {
             self.has_flushed_work = false;
             self.boundaries.push((self.last_id, self.sent.len()));
@@ -181,6 +200,7 @@ impl Connection {
         while let Some((kind, body)) = take(&mut self.received, true)? {
             responses.extend(self.omitted_responses(u64::MAX));
             let is_final = self.note_received(kind, &body).ok_or(Malformed)?;
+            // No `ReadyForQuery` follows a `Flush`, so its response ends with its last result or an `ErrorResponse`.
             let ends_flush = matches!(
                 self.pending.front(),
                 Some(&(_, Ending::Flush(count))) if kind == b'E' || self.results.len() >= count
@@ -189,6 +209,7 @@ impl Connection {
                 self.is_skipping = ends_flush && kind == b'E';
                 let results = mem::take(&mut self.results);
                 let text = if results.is_empty() { "ready".to_owned() } else { results.join("; ") };
+                // The body of `ReadyForQuery` is `T` in a transaction, and `E` in a failed one.
                 let summary = Summary {
                     is_in_transaction: !is_final || matches!(body[..], [b'T' | b'E']),
                     ..mem::take(&mut self.summary)
@@ -208,10 +229,10 @@ impl Connection {
         Ok(())
     }
 
-    /// Returns `true` if the message ends a response.
+    /// Adds a server's message to the current response. Returns `true` if it ends that, and `None` if it is malformed.
     fn note_received(&mut self, kind: u8, body: &[u8]) -> Option<bool> {
         match kind {
-            // A client that leaves the types of the parameters open may still send them in binary form.
+            // `ParameterDescription`. A client that leaves the types open may still send the values in binary form.
             b't' => {
                 let mut fields = Fields(body);
                 let types = (0..fields.count()?).map(|_| fields.i32()).collect::<Option<Vec<_>>>()?;
@@ -220,6 +241,7 @@ impl Connection {
                     *known = types;
                 }
             }
+            // `RowDescription` and `DataRow`
             b'T' => self.result_reader.describe(Fields(body)),
             b'D' => {
                 self.result_reader.add_row(Fields(body));
@@ -227,26 +249,11 @@ impl Connection {
                     self.first_value = Fields(body).values()?.first().map(|&value| column(value));
                 }
             }
-            // A portal that has reached the client's row limit has no command tag.
-            b'C' | b's' => {
-                let tag = if kind == b'C' { Fields(body).string()? } else { "first rows".to_owned() };
-                let count = tag.rsplit(' ').next().and_then(|it| it.parse().ok());
-                match tag.split(' ').next() {
-                    Some("INSERT" | "UPDATE" | "DELETE" | "MERGE" | "COPY") => self.summary.add(count, None),
-                    // This is also the response to the `COMMIT` of a failed transaction.
-                    Some("ROLLBACK") => self.summary.answer = Answer::Error,
-                    _ if count.is_some() || kind == b's' => {
-                        self.summary.add(None, self.first_value.as_deref())
-                    }
-                    _ => {}
-                }
-                let result = self.result_reader.finish();
-                if result.count > 0 || tag.starts_with("SELECT") {
-                    self.returned = Some(result);
-                }
-                let value = self.first_value.take().filter(|value| !value.is_empty());
-                self.results.push(value.map_or(tag.clone(), |value| format!("{value} ({tag})")));
-            }
+            // `CommandComplete`
+            b'C' => self.complete_statement(Some(Fields(body).string()?)),
+            // `PortalSuspended`
+            b's' => self.complete_statement(None),
+            // `ErrorResponse`
             b'E' => {
                 let severity = error_field(body, b'S');
                 self.result_reader.finish();
@@ -255,11 +262,33 @@ impl Connection {
                 // The server closes the connection instead of becoming ready.
                 return Some(matches!(severity.as_str(), "FATAL" | "PANIC"));
             }
+            // `CopyInResponse` and `EmptyQueryResponse`
             b'G' => self.repeats_sync = matches!(self.pending.front(), Some((_, Ending::Sync))),
             b'I' => self.results.push("ready".to_owned()),
             _ => {}
         }
         Some(kind == b'Z')
+    }
+
+    /// Adds the result of a statement to the current response. `tag` is its command tag, such as `UPDATE 1`, or `None`
+    /// if its portal has reached the client's row limit.
+    fn complete_statement(&mut self, tag: Option<String>) {
+        let is_suspended = tag.is_none();
+        let tag = tag.unwrap_or_else(|| "first rows".to_owned());
+        let count = tag.rsplit(' ').next().and_then(|last_word| last_word.parse().ok());
+        match tag.split(' ').next() {
+            Some("INSERT" | "UPDATE" | "DELETE" | "MERGE" | "COPY") => self.summary.add(count, None),
+            // This is also the response to the `COMMIT` of a failed transaction.
+            Some("ROLLBACK") => self.summary.answer = Answer::Error,
+            _ if count.is_some() || is_suspended => self.summary.add(None, self.first_value.as_deref()),
+            _ => {}
+        }
+        let result = self.result_reader.finish();
+        if result.count > 0 || tag.starts_with("SELECT") {
+            self.returned = Some(result);
+        }
+        let value = self.first_value.take().filter(|value| !value.is_empty());
+        self.results.push(value.map_or(tag.clone(), |value| format!("{value} ({tag})")));
     }
 }
 
@@ -267,6 +296,7 @@ pub(super) fn statements(text: &str, parameters: &[Option<String>]) -> Vec<State
     sql::statements(Dialect::Postgres, text, parameters)
 }
 
+/// Returns a value if it is printable UTF-8.
 pub(super) fn as_text(value: &[u8]) -> Option<&str> {
     str::from_utf8(value).ok().filter(|text| !text.contains(char::is_control))
 }
@@ -284,11 +314,11 @@ fn parameter(value: Option<&[u8]>, binary_type: Option<i32>) -> Option<String> {
 /// Returns the text of a Boolean, a number or a UUID in binary form. `type_id` is the type's in `pg_type`.
 pub(super) fn binary_value(value: &[u8], type_id: i32) -> Option<String> {
     Some(match type_id {
-        16 => (value != [0]).to_string(),
-        20 => i64::from_be_bytes(value.try_into().ok()?).to_string(),
-        21 => i16::from_be_bytes(value.try_into().ok()?).to_string(),
-        23 => i32::from_be_bytes(value.try_into().ok()?).to_string(),
-        701 => f64::from_be_bytes(value.try_into().ok()?).to_string(),
+        16 => (value != [0]).to_string(),                              // bool
+        20 => i64::from_be_bytes(value.try_into().ok()?).to_string(),  // int8
+        21 => i16::from_be_bytes(value.try_into().ok()?).to_string(),  // int2
+        23 => i32::from_be_bytes(value.try_into().ok()?).to_string(),  // int4
+        701 => f64::from_be_bytes(value.try_into().ok()?).to_string(), // float8
         1700 => numeric(Fields(value))?,
         UUID => uuid(u128::from_be_bytes(value.try_into().ok()?)),
         _ => return None,
@@ -307,7 +337,11 @@ fn numeric(mut fields: Fields) -> Option<String> {
     };
     let whole: String = (0..=i32::from(weight)).rev().map(group).collect();
     let fraction: String = (1..=scale.div_ceil(4) as i32).map(|place| group(-place)).collect();
-    let sign = [(0, ""), (0x4000, "-")].into_iter().find(|(code, _)| *code == sign)?.1;
+    let sign = match sign {
+        0 => "",
+        0x4000 => "-",
+        _ => return None,
+    };
     let point = if scale > 0 { "." } else { "" };
     Some(format!("{sign}{:0>1}{point}{}", whole.trim_start_matches('0'), &fraction[..scale]))
 }

@@ -1,4 +1,4 @@
-//! The framing and the fields of messages.
+//! Splits PostgreSQL's byte stream into messages, and reads the fields of their bodies.
 
 /// The server's own limit on the length of a message.
 const MAX_LENGTH: usize = 1 << 30;
@@ -11,7 +11,8 @@ pub(super) struct Malformed;
 pub(super) fn take(buffer: &mut Vec<u8>, has_type: bool) -> Result<Option<(u8, Vec<u8>)>, Malformed> {
     let start = usize::from(has_type);
     let Some(length) = buffer.get(start..).and_then(|rest| Fields(rest).i32()) else { return Ok(None) };
-    let length = usize::try_from(length).ok().filter(|it| (4..MAX_LENGTH).contains(it)).ok_or(Malformed)?;
+    let length =
+        usize::try_from(length).ok().filter(|length| (4..MAX_LENGTH).contains(length)).ok_or(Malformed)?;
     let Some(body) = buffer.get(start + 4..start + length) else { return Ok(None) };
     let message = (if has_type { buffer[0] } else { 0 }, body.to_vec());
     buffer.drain(..start + length);
@@ -31,6 +32,7 @@ impl<'a> Fields<'a> {
         Some(i32::from_be_bytes(self.bytes(4)?.try_into().ok()?))
     }
 
+    /// Reads an unsigned integer of 16 bits, such as a count or a format code.
     pub(super) fn count(&mut self) -> Option<usize> {
         Some(u16::from_be_bytes(self.bytes(2)?.try_into().ok()?).into())
     }

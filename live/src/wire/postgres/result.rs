@@ -28,6 +28,7 @@ impl ResultReader {
         self.bind(statement, Vec::new());
     }
 
+    /// Notes the statement whose rows come next, and the formats of its columns.
     pub(super) fn bind(&mut self, statement: &str, formats: Vec<usize>) {
         (self.statement, self.formats) = (statement.to_owned(), formats);
     }

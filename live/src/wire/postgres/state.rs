@@ -62,15 +62,21 @@ impl Reader {
         })
     }
 
+    /// Deletes the row that had this name in the last read, by matching all its values.
     pub(super) fn remove(&mut self, name: &str) -> Option<()> {
         let ((shown, key), client) = (name.split_once(" row ")?, self.client.as_mut()?);
-        let table = client.query("EXECUTE tables").ok()?.into_iter().find(|row| row[1] == shown)?.remove(0);
-        let value = self.tables.rows(&table).iter().find(|row| row.key == key)?.value.replace('\'', "''");
+        let tables = client.query("EXECUTE tables").ok()?;
+        // A row of `tables` has the table's name in SQL, and then the name that is shown.
+        let table = tables.into_iter().find(|row| row[1] == shown)?.remove(0);
+        let stored = self.tables.rows(&table).iter().find(|row| row.key == key)?;
+        let value = stored.value.replace('\'', "''");
         let delete = format!("DELETE FROM ONLY {table} t WHERE ROW(t.*)::text = '{value}'");
         client.query(&format!("SET LOCAL lock_timeout = 50; {delete}")).ok().map(drop)
     }
 
+    /// Reads the locks and the rows. The client is kept for the next read only if this one succeeds.
     fn read_with(&mut self, mut client: Client) -> Option<Snapshot> {
+        // The two results arrive as one list, in which only the rows of `locks` have five columns.
         let (locks, tables): (Vec<Row>, Vec<Row>) =
             client.query("EXECUTE locks; EXECUTE tables").ok()?.into_iter().partition(|row| row.len() == 5);
         let (mut snapshot, mut transactions) = (Snapshot::new(), BTreeMap::new());
@@ -90,6 +96,7 @@ impl Reader {
             self.refresh(&mut client, table, key)?;
             for row in self.tables.rows(table) {
                 let name = format!("{shown} row {}", row.key);
+                // A row's lock is stored in the row: its `xmax` is the transaction that has locked it.
                 if let Some(session) = transactions.get(&row.locker) {
                     session.holds(&format!("lock on {name}"), "RowLock", &mut snapshot);
                 }

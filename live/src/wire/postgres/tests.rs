@@ -1,3 +1,5 @@
+//! The decoding of PostgreSQL connections, and the locks and rows that are read from a real server.
+
 use super::client::Client;
 use super::decoder::statements;
 use super::*;
@@ -102,7 +104,7 @@ fn a_signature_has_no_literal_or_comment() {
         "-- a\n.5",
     ] {
         let found = statements(&format!("SELECT f2({literal}, \"a;1\");"), &[]);
-        let signatures: Vec<_> = found.iter().map(|it| it.signature.as_str()).collect();
+        let signatures: Vec<_> = found.iter().map(|statement| statement.signature.as_str()).collect();
         assert_eq!(signatures, ["SELECT f2 ( ? , \"a;1\" )"], "{literal}");
     }
 }

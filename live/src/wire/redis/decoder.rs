@@ -9,6 +9,7 @@ use redis_protocol::redis_keyslot;
 use super::frame::Frame;
 use crate::wire::{Access, Decoder, Request, Response, Role, Summary};
 
+/// The commands that neither read nor change a lock.
 const CHATTER: &[&str] = &[
     "ASKING",
     "AUTH",
@@ -32,6 +33,7 @@ const CHATTER: &[&str] = &[
     "SELECT",
     "UNWATCH",
 ];
+/// The commands that can wait for another client or for a replica.
 const BLOCKING: &[&str] = &[
     "BLMOVE",
     "BLMPOP",
@@ -52,6 +54,7 @@ const KEY_FIRST: &[&str] = &[
     "HSET", "INCR", "LPOP", "LPUSH", "LREM", "PERSIST", "PEXPIRE", "PSETEX", "PTTL", "RPOP", "RPUSH", "SADD",
     "SET", "SREM", "TTL", "UNLINK", "WATCH", "ZADD", "ZCARD", "ZRANGE", "ZRANK", "ZREM", "ZSCORE",
 ];
+/// The commands that change nothing.
 pub(crate) const READS: &[&str] = &[
     "EXISTS",
     "EXPIRETIME",
@@ -76,6 +79,7 @@ pub(crate) const READS: &[&str] = &[
     "ZRANK",
     "ZSCORE",
 ];
+/// The commands that store a value or an expiry at the key in their first argument.
 const STORES: &[&str] = &[
     "EXPIRE",
     "EXPIREAT",
@@ -94,6 +98,7 @@ const STORES: &[&str] = &[
 /// The errors after which a client sends the same command again, in another form or to another node.
 const PRELIMINARY: [&str; 3] = ["NOSCRIPT", "MOVED", "ASK"];
 
+/// The decoder of one connection, for RESP2 and RESP3. Responses arrive in the order of their requests.
 #[derive(Default)]
 pub(crate) struct Resp {
     /// The hash slots that the node serves, if it is a primary of a cluster.
@@ -109,10 +114,12 @@ pub(crate) struct Resp {
     boundaries: Vec<(u64, usize)>,
     /// The commands since `MULTI`.
     transaction: Option<Vec<Request>>,
+    /// Whether a command since `MULTI` is for another shard, so that `EXEC` will run nothing.
     is_transaction_misdirected: bool,
     /// Whether RESP2 arrays can be messages of a subscription.
     has_subscribed: bool,
-    is_lost: bool,
+    /// Whether bytes could not be parsed. Later ones are ignored.
+    is_broken: bool,
 }
 
 /// The mode that `CLIENT REPLY` sets.
@@ -129,11 +136,11 @@ impl Resp {
         Self { slots, ..Self::default() }
     }
 
-    /// Returns `true` if the node will answer `MOVED`. A fault must wait for the request that follows.
+    /// Returns `true` if the node will respond with `MOVED`. A fault must wait for the request that follows.
     fn is_misdirected(&self, name: &str, arguments: &[String]) -> bool {
         let key = match arguments {
             [_, key_count, key, ..] if is_script(name) && key_count != "0" => key,
-            [key, ..] if KEY_FIRST.iter().any(|it| name.starts_with(it)) => key,
+            [key, ..] if KEY_FIRST.iter().any(|prefix| name.starts_with(prefix)) => key,
             _ => return false,
         };
         // A binary key has been escaped, so its slot is unknown.
@@ -141,23 +148,26 @@ impl Resp {
         slots.is_some_and(|slots| !slots.contains(&redis_keyslot(key.as_bytes())))
     }
 
+    /// Removes the first command from `sent` if it is complete, and returns its words.
     fn next_command(&mut self) -> Option<Vec<String>> {
+        // An inline command is a plain line of text.
         if *self.sent.first()? != b'*' {
             let line: Vec<u8> =
                 self.sent.drain(..=self.sent.iter().position(|&byte| byte == b'\n')?).collect();
             return Some(String::from_utf8_lossy(&line).split_whitespace().map(str::to_owned).collect());
         }
-        match Frame::take(&mut self.sent).inspect_err(|_| self.is_lost = true).ok()?? {
+        match Frame::take(&mut self.sent).inspect_err(|_| self.is_broken = true).ok()?? {
             Frame::List(words) => Some(words.iter().map(Frame::to_string).collect()),
             _ => Some(Vec::new()),
         }
     }
 
+    /// Turns a command into a request. A command that a transaction queues is chatter, and its `EXEC` stands for it.
     fn request(&mut self, words: &[String]) -> Option<Request> {
         let (name, arguments) = words.split_first()?;
         let name = name.to_ascii_uppercase();
         self.last_id += 1;
-        // A subscription is confirmed by a message for each channel.
+        // A subscription has no response: it is confirmed by a message for each channel.
         let is_subscription = name.ends_with("SUBSCRIBE");
         self.has_subscribed |= is_subscription;
         match self.advance_replies(&name, arguments) && !is_subscription {
@@ -182,11 +192,11 @@ impl Resp {
                 }
                 request.text = format!(
                     "MULTI; {}EXEC",
-                    String::from_iter(queued.iter().map(|it| it.text.clone() + "; "))
+                    String::from_iter(queued.iter().map(|command| command.text.clone() + "; "))
                 );
-                request.signature.extend(queued.iter().map(|it| format!(" {}", it.signature)));
-                request.access = queued.iter().map(|it| it.access).max().unwrap_or(Access::Read);
-                request.keys = queued.into_iter().flat_map(|it| it.keys).collect();
+                request.signature.extend(queued.iter().map(|command| format!(" {}", command.signature)));
+                request.access = queued.iter().map(|command| command.access).max().unwrap_or(Access::Read);
+                request.keys = queued.into_iter().flat_map(|command| command.keys).collect();
             }
             (_, Some(queued)) => {
                 queued.push(request.clone());
@@ -214,6 +224,7 @@ impl Resp {
         is_answered
     }
 
+    /// Returns `true` if a frame responds to no request, as a message of a subscription does.
     fn is_unsolicited(&self, frame: &Frame) -> bool {
         match frame {
             Frame::Push => true,
@@ -229,7 +240,7 @@ impl Decoder for Resp {
     fn requests(&mut self, chunk: &[u8]) -> Vec<Request> {
         let mut requests = Vec::new();
         self.boundaries.clear();
-        self.sent.extend(chunk.iter().filter(|_| !self.is_lost));
+        self.sent.extend(chunk.iter().filter(|_| !self.is_broken));
         while let Some(words) = self.next_command() {
             requests.extend(self.request(&words));
         }
@@ -238,13 +249,15 @@ impl Decoder for Resp {
 
     fn responses(&mut self, chunk: &[u8]) -> Vec<Response> {
         let mut responses = Vec::new();
-        self.received.extend(chunk.iter().filter(|_| !self.is_lost));
-        while let Ok(Some(frame)) = Frame::take(&mut self.received).inspect_err(|_| self.is_lost = true) {
+        self.received.extend(chunk.iter().filter(|_| !self.is_broken));
+        while let Ok(Some(frame)) = Frame::take(&mut self.received).inspect_err(|_| self.is_broken = true) {
             if !self.is_unsolicited(&frame)
                 && let Some(id) = self.pending.pop_front()
             {
-                let is_error =
-                    |code: &&str| matches!(&frame, Frame::Error(it) if it.split(' ').next() == Some(code));
+                let is_error = |code: &&str| match &frame {
+                    Frame::Error(error) => error.split(' ').next() == Some(code),
+                    _ => false,
+                };
                 let code = PRELIMINARY.into_iter().find(is_error);
                 let text = code.map_or_else(|| frame.to_string(), str::to_owned);
                 let summary = Summary { answer: frame.answer(), ..Summary::default() };
@@ -274,11 +287,13 @@ fn is_script(name: &str) -> bool {
     name.starts_with("EVAL") || name.starts_with("FCALL")
 }
 
+/// Classifies a command, whose `name` is in upper case.
 pub(super) fn describe(id: u64, name: &str, arguments: &[String]) -> Request {
     let mut signature = name.to_owned();
     let mut words = vec![name];
     match arguments {
         [script, _key_count, rest @ ..] if is_script(name) => {
+            // A script's hash is part of the signature, so that different scripts are different requests.
             let mut hasher = DefaultHasher::new();
             script.hash(&mut hasher);
             signature += &format!(" {:x}", hasher.finish());
@@ -323,10 +338,11 @@ mod tests {
     fn pairs(sent: &str, received: &str) -> Vec<String> {
         let decode = |size: usize| {
             let mut decoder = Resp::default();
-            let requests: Vec<_> = sent.as_bytes().chunks(size).flat_map(|it| decoder.requests(it)).collect();
+            let requests: Vec<_> =
+                sent.as_bytes().chunks(size).flat_map(|chunk| decoder.requests(chunk)).collect();
             let mut responses = decoder.omitted_responses(u64::MAX);
-            responses.extend(received.as_bytes().chunks(size).flat_map(|it| decoder.responses(it)));
-            responses.sort_by_key(|it| it.id);
+            responses.extend(received.as_bytes().chunks(size).flat_map(|chunk| decoder.responses(chunk)));
+            responses.sort_by_key(|response| response.id);
             assert_eq!(requests.len(), responses.len());
             let pairs = requests.iter().zip(&responses).filter(|(request, _)| request.role != Role::Chatter);
             pairs
@@ -375,7 +391,12 @@ mod tests {
         // `foo` has the slot 12182, and `bar` 5061.
         let significant = |commands: &[&str]| {
             let requests = Resp::serving(Some(0..5461)).requests(encode(commands).as_bytes());
-            Vec::from_iter(requests.into_iter().filter(|it| it.role != Role::Chatter).map(|it| it.text))
+            Vec::from_iter(
+                requests
+                    .into_iter()
+                    .filter(|request| request.role != Role::Chatter)
+                    .map(|request| request.text),
+            )
         };
         let elsewhere =
             ["CLUSTER SLOTS", "ASKING", "SET foo v NX", "EVALSHA a 1 x{foo} bar", "MULTI", "DEL foo", "EXEC"];
@@ -392,7 +413,10 @@ mod tests {
         let mut decoder = Resp::default();
         decoder.requests(encode(&["XADD k"; 3]).as_bytes());
         let responses = decoder.responses(b"-MOVED 1 127.0.0.1:1\r\n-ASK 1 127.0.0.1:1\r\n+MOVED\r\n");
-        assert_eq!(responses.iter().map(|it| it.is_preliminary).collect::<Vec<_>>(), [true, true, false]);
+        assert_eq!(
+            responses.iter().map(|response| response.is_preliminary).collect::<Vec<_>>(),
+            [true, true, false]
+        );
     }
 
     #[test]
@@ -404,6 +428,9 @@ mod tests {
             requests[0].signature == requests[1].signature && requests[0].signature != requests[2].signature
         );
         let responses = decoder.responses(b"-NOSCRIPT No matching script\r\n-ERR other\r\n");
-        assert_eq!(responses.iter().map(|it| it.is_preliminary).collect::<Vec<_>>(), [true, false]);
+        assert_eq!(
+            responses.iter().map(|response| response.is_preliminary).collect::<Vec<_>>(),
+            [true, false]
+        );
     }
 }

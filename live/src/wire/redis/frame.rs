@@ -36,6 +36,7 @@ impl Frame {
         }))
     }
 
+    /// Classifies the frame as a response.
     pub(super) fn answer(&self) -> Answer {
         match self {
             Self::Null | Self::Push => Answer::Nothing,

@@ -6,8 +6,10 @@ use std::net::TcpStream;
 use super::decoder::describe;
 use crate::wire::{Request, connect};
 
+/// A connection to one server, which is in `MONITOR` mode between [`Monitor::start`] and [`Monitor::stop`].
 pub(crate) struct Monitor {
     port: u16,
+    /// The connection between two recordings, kept for the next.
     idle: Option<BufReader<TcpStream>>,
     recording: Option<BufReader<TcpStream>>,
 }
@@ -17,16 +19,19 @@ impl Monitor {
         Self { port, idle: None, recording: None }
     }
 
+    /// Starts a recording. If that fails, [`Monitor::stop`] returns `None`.
     pub(crate) fn start(&mut self) {
         let monitor = |mut connection: BufReader<TcpStream>| {
             connection.get_mut().write_all(b"MONITOR\r\n").ok()?;
-            ((&mut connection).lines().next()?.ok()? == "+OK").then_some(connection)
+            let response = (&mut connection).lines().next()?.ok()?;
+            (response == "+OK").then_some(connection)
         };
         // The idle connection is useless after a restart.
         self.recording =
             self.idle.take().and_then(monitor).or_else(|| monitor(BufReader::new(connect(self.port)?)));
     }
 
+    /// Ends the recording, and returns the commands that scripts have run, or `None` if they are unknown.
     pub(crate) fn stop(&mut self) -> Option<Vec<Request>> {
         let (mut connection, mut commands) = (self.recording.take()?, Vec::new());
         connection.get_mut().write_all(b"RESET\r\n").ok()?;

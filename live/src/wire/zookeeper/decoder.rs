@@ -45,7 +45,9 @@ impl Operation {
     }
 }
 
+/// A request that awaits its response.
 struct Pending {
+    /// The client's number for the request, which the response repeats.
     xid: i32,
     id: u64,
     operation: Operation,
@@ -70,12 +72,14 @@ impl Connection {
         Self { deadlines, ..Self::default() }
     }
 
+    /// Returns `None` if the packet is too short.
     fn request(&mut self, mut fields: Fields) -> Option<Request> {
         use Operation::*;
         let (xid, (operation, name)) = (fields.int()?, Operation::of(fields.int()?));
         let has_path = !matches!(operation, Multi | Ping | CloseSession | Other);
         let path = if has_path { fields.string()? } else { String::new() };
         let access = match operation {
+            // The only field after the path of a read is the flag that sets a watch.
             Exists | GetData | GetChildren if fields.0 == [0] => Access::Read,
             Exists | GetData | GetChildren | AddWatch => Access::Subscribe,
             Ping => Access::Ping,
@@ -110,7 +114,9 @@ impl Connection {
             return None;
         };
         let (xid, error) = fields.header()?;
-        let request = self.pending.remove(self.pending.iter().position(|it| it.xid == xid)?);
+        let index = self.pending.iter().position(|pending| pending.xid == xid)?;
+        let request = self.pending.remove(index);
+        // Any request renews the session, and the server cannot have received this one before it was sent.
         lock(&self.deadlines).insert(session, request.sent + timeout);
         let text = match (error, request.operation) {
             (0, Operation::GetChildren) => format!("{} found", fields.int()?),

@@ -34,16 +34,19 @@ impl Reader {
             .or_else(|| self.read_with(Client::connect(self.port)?))
     }
 
+    /// Deletes a znode through the connection of the last read.
     pub(super) fn remove(&mut self, path: &str) -> Option<()> {
         self.client.as_mut()?.call(DELETE, path, &ANY_VERSION.to_be_bytes()).map(drop)
     }
 
+    /// Walks the tree. The client is kept for the next read only if this one succeeds.
     fn read_with(&mut self, mut client: Client) -> Option<Snapshot> {
         let (mut snapshot, mut unread) = (Snapshot::new(), client.children("/")?);
         unread.retain(|path| path != RESERVED);
         while let Some(path) = unread.pop() {
             let body = client.call(GET_DATA, &path, NO_WATCH)?;
             let Some(record) = self.record(Fields(&body)) else { continue };
+            // Only an ephemeral znode has an expiry, and it cannot have children.
             if record.remaining.is_none() {
                 unread.extend(client.children(&path)?);
             }
@@ -53,11 +56,13 @@ impl Reader {
         Some(snapshot)
     }
 
+    /// Converts the response to `getData`. Returns `None` if the znode is gone.
     fn record(&self, mut fields: Fields) -> Option<Record> {
         let data = fields.bytes()?.escape_ascii();
         let owner = Fields(fields.0.get(OWNER_OFFSET..)?).long()?;
         let (_created, modified) = (fields.long()?, fields.long()?);
         let left = lock(&self.deadlines).get(&owner).map(|end| end.saturating_duration_since(Instant::now()));
+        // The owner of a persistent znode is 0. A session that no decoder has seen may expire at any time.
         let remaining = (owner != 0).then(|| left.unwrap_or_default());
         Some(Record { value: format!("{data}, written at zxid {modified}"), remaining, ..Record::default() })
     }

@@ -31,21 +31,24 @@ pub(crate) struct Link {
     /// The number of partitions in force. A partition holds bytes back, as TCP's retransmission does.
     pub(crate) cuts: usize,
     pub(crate) delay: Duration,
+    /// The last time at which the sender's bytes reached the proxy.
     pub(crate) last_sent: Option<Instant>,
 }
 
 /// The origin of a proxy's connections.
 pub(crate) enum Source {
     Known(Peer),
-    /// Node `i`, if the first of these texts that it sends has the index `i`. Servers advertise one address to all their
-    /// peers, so only the handshake identifies the link.
+    /// A node that is recognised by what it sends: the text at index `i` identifies node `i`. Servers advertise one
+    /// address to all their peers, so only the handshake identifies the link.
     Handshake(Vec<String>),
 }
 
 /// The configuration of one proxy.
 pub(crate) struct Route {
     pub(crate) source: Source,
+    /// The node to which it forwards.
     pub(crate) node: usize,
+    /// The port on which that node listens.
     pub(crate) port: u16,
     /// Replacements in the node's responses.
     pub(crate) rewrites: Vec<(String, String)>,
@@ -61,6 +64,7 @@ pub(crate) struct Network {
 #[derive(Default)]
 struct Shared {
     state: Mutex<State>,
+    /// Wakes the writers that hold bytes back, when a link changes or a connection closes.
     changed: Condvar,
 }
 
@@ -90,6 +94,7 @@ impl Listener {
 }
 
 impl Network {
+    /// Accepts connections in the background, and forwards each along `route`.
     pub(crate) fn serve(&mut self, listener: Listener, route: Route) -> io::Result<()> {
         let (shared, route) = (Arc::clone(&self.shared), Arc::new(route));
         let Listener { socket, port } = listener;
@@ -99,6 +104,7 @@ impl Network {
                     && !is_caused_by_peer(&error)
                 {
                     lock(&shared.state).error = Some(error);
+                    // An error such as a lack of descriptors can persist, and the loop must not spin.
                     std::thread::sleep(Duration::from_millis(10));
                 }
             }
@@ -139,7 +145,9 @@ impl Network {
     pub(crate) fn end_delays(&self, peer: Peer, direction: Direction) {
         let state = lock(&self.shared.state);
         let connections = state.connections.iter().filter_map(Weak::upgrade);
-        connections.filter(|it| it.is_from(peer)).for_each(|it| it.end_delay(direction));
+        connections
+            .filter(|connection| connection.is_from(peer))
+            .for_each(|connection| connection.end_delay(direction));
         self.shared.changed.notify_all();
     }
 
@@ -178,6 +186,7 @@ pub(crate) fn connect(port: u16) -> io::Result<TcpStream> {
     TcpStream::connect_timeout(&(Ipv4Addr::LOCALHOST, port).into(), Duration::from_secs(1))
 }
 
+/// Returns `true` if a client or server that is down, paused or killed explains the error.
 fn is_caused_by_peer(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset, TimedOut};
     matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset | TimedOut)

@@ -19,7 +19,7 @@ const TURN: Duration = Duration::from_secs(2);
 /// The turn of a request that may be waiting for the next client.
 const BLOCKING_TURN: Duration = Duration::from_millis(100);
 
-/// The requests that the proxy forwards in one piece.
+/// The requests that the proxy forwards in one piece, with their responses.
 #[derive(Clone, Debug)]
 pub(crate) struct Exchange {
     pub(crate) client: usize,
@@ -32,6 +32,7 @@ pub(crate) struct Exchange {
     pub(crate) responses: Vec<Response>,
     /// The commands that its scripts ran, if they are known.
     pub(crate) script: Option<Vec<Request>>,
+    /// The time at which the requests reached the proxy.
     pub(crate) sent: Instant,
     /// The time at which the server received the requests.
     pub(crate) delivered: Option<Instant>,
@@ -71,7 +72,8 @@ pub(crate) trait Observer: Send + Sync {
     /// Returns a decoder for a new connection, or `None` if the node is not observed.
     fn decoder(&self, node: usize) -> Option<Box<dyn Decoder>>;
 
-    /// Records requests as they reach the proxy. Returns the index of their exchange, and its fault.
+    /// Records requests as they reach the proxy, from a client to a node through a peer port. Returns the index of
+    /// their exchange, and its fault.
     fn arrive(&self, origin: (usize, usize, u16), requests: Vec<Request>) -> (usize, Option<Interference>);
 
     /// Returns `true` if each request of a pipeline is to be an exchange of its own.
@@ -107,6 +109,9 @@ pub(crate) struct Traffic {
 /// Chooses the fault of each new exchange.
 pub(crate) type Trigger = Box<dyn FnMut(&Exchange) -> Option<Interference> + Send>;
 
+/// The observer that makes requests take turns, and attributes each change on a server to one of them.
+///
+/// A *store* is a set of nodes with one state, such as an etcd cluster. Each has its own turn.
 pub(crate) struct Tap {
     pub(crate) wire: Box<dyn Wire>,
     state: Mutex<State>,
@@ -119,8 +124,16 @@ pub(crate) struct Tap {
 struct State {
     traffic: Traffic,
     trigger: Option<Trigger>,
-    /// The exchange that has the turn on each store, and the end of that turn.
-    turns: BTreeMap<usize, (usize, Instant)>,
+    /// The current turn on each store.
+    turns: BTreeMap<usize, Turn>,
+}
+
+/// An exchange's exclusive access to a store.
+struct Turn {
+    /// The index of the exchange.
+    exchange: usize,
+    /// The time at which it loses the turn, even without a response.
+    ends: Instant,
 }
 
 impl Tap {
@@ -158,19 +171,21 @@ impl Tap {
         loop {
             drop(self.wait_for_turn(store));
             let mut view = lock(&self.views[store]);
+            // Another exchange may have taken the turn before the view was locked.
             if !lock(&self.state).turns.contains_key(&store) {
                 return self.observe(&mut view, store, None);
             }
         }
     }
 
+    /// Ends an exchange: attributes the store's changes to it, and frees its turn.
     fn end(&self, index: usize) {
         let exchange = self.with_traffic(|traffic| traffic.exchanges[index].clone());
         let store = exchange.store;
         if exchange.is_significant() && exchange.delivered.is_some() {
             let mut view = lock(&self.views[store]);
             // A request that has lost its turn must not be credited with the changes of the current one.
-            if lock(&self.state).turns.get(&store).is_none_or(|turn| turn.0 == index) {
+            if lock(&self.state).turns.get(&store).is_none_or(|turn| turn.exchange == index) {
                 let script = exchange.has_script().then(|| self.wire.script_commands(exchange.node));
                 lock(&self.state).traffic.exchanges[index].script = script.flatten();
                 self.observe(&mut view, store, Some(index));
@@ -178,14 +193,15 @@ impl Tap {
         }
         let mut state = lock(&self.state);
         state.traffic.exchanges[index].ended = Some(Instant::now());
-        state.turns.retain(|_, turn| turn.0 != index);
+        state.turns.retain(|_, turn| turn.exchange != index);
         self.turn_ended.notify_all();
     }
 
+    /// Waits until no exchange has the turn on a store, and returns the locked state, so that the caller can take it.
     fn wait_for_turn(&self, store: usize) -> MutexGuard<'_, State> {
         let mut state = lock(&self.state);
         while let Some(left) =
-            state.turns.get(&store).and_then(|it| it.1.checked_duration_since(Instant::now()))
+            state.turns.get(&store).and_then(|turn| turn.ends.checked_duration_since(Instant::now()))
         {
             state = self.turn_ended.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
         }
@@ -201,10 +217,16 @@ impl Tap {
         traffic.has_gap |= snapshot.is_none();
         let snapshot = snapshot?;
         // Between turns, only a request that was blocked can write.
-        let mut blocked = traffic.exchanges.iter().enumerate().filter(|(_, it)| {
-            it.delivered.is_some() && it.ended.is_none() && it.is_significant() && it.store == store
+        let mut blocked = traffic.exchanges.iter().enumerate().filter(|(_, exchange)| {
+            exchange.delivered.is_some()
+                && exchange.ended.is_none()
+                && exchange.is_significant()
+                && exchange.store == store
         });
-        let by = by.or_else(|| blocked.next().filter(|_| blocked.next().is_none()).map(|(index, _)| index));
+        let by = by.or_else(|| match (blocked.next(), blocked.next()) {
+            (Some((only, _)), None) => Some(only),
+            _ => None,
+        });
         let changes = view.update(store, &snapshot, started, by, &traffic.exchanges);
         traffic.changes.extend(changes);
         Some(snapshot)
@@ -259,8 +281,9 @@ impl Observer for Tap {
         let exchange = self.with_traffic(|traffic| traffic.exchanges[index].clone());
         let store = exchange.store;
         if exchange.is_significant() && exchange.ended.is_none() {
-            let may_block = exchange.requests.iter().any(|it| it.role == Role::MayBlock);
-            let turn = |length| (index, Instant::now() + length);
+            let may_block = exchange.requests.iter().any(|request| request.role == Role::MayBlock);
+            let turn = |length| Turn { exchange: index, ends: Instant::now() + length };
+            // This first turn covers the read before the request. The request's own turn starts after that read.
             self.wait_for_turn(store).turns.insert(store, turn(TURN * 2));
             self.observe(&mut lock(&self.views[store]), store, None);
             if exchange.has_script() {
@@ -270,7 +293,7 @@ impl Observer for Tap {
             self.turn_ended.notify_all();
             // Its connection may have closed meanwhile, so that no response will end its turn.
             if state.traffic.exchanges[index].ended.is_some() {
-                return state.turns.retain(|_, turn| turn.0 != index);
+                return state.turns.retain(|_, turn| turn.exchange != index);
             }
             state.turns.insert(store, turn(if may_block { BLOCKING_TURN } else { TURN }));
         }
@@ -280,24 +303,33 @@ impl Observer for Tap {
     fn respond(&self, connection: (usize, u16), response: Response) -> Option<Interference> {
         let mut state = lock(&self.state);
         let exchanges = &mut state.traffic.exchanges;
-        let awaits = |it: &Exchange| it.requests.iter().any(|request| request.id == response.id);
-        let index = exchanges.iter().rposition(|it| (it.node, it.session) == connection && awaits(it))?;
+        let awaits = |exchange: &Exchange| exchange.requests.iter().any(|request| request.id == response.id);
+        let index = exchanges
+            .iter()
+            .rposition(|exchange| (exchange.node, exchange.session) == connection && awaits(exchange))?;
         let exchange = &mut exchanges[index];
         exchange.responses.push(response);
         let (is_complete, fault) = (exchange.responses.len() == exchange.requests.len(), exchange.fault);
         drop(state);
-        is_complete.then(|| self.end(index)).and(fault)
+        if !is_complete {
+            return None;
+        }
+        self.end(index);
+        fault
     }
 
     fn hang_up(&self, connection: (usize, u16)) {
         let exchanges = &mut lock(&self.state).traffic.exchanges;
-        for exchange in exchanges.iter_mut().filter(|it| (it.node, it.session) == connection) {
+        for exchange in
+            exchanges.iter_mut().filter(|exchange| (exchange.node, exchange.session) == connection)
+        {
             exchange.abandoned = exchange.ended.is_none().then(Instant::now);
         }
     }
 
     fn disconnect(&self, connection: (usize, u16)) {
-        let is_open = |it: &Exchange| (it.node, it.session) == connection && it.ended.is_none();
+        let is_open =
+            |exchange: &Exchange| (exchange.node, exchange.session) == connection && exchange.ended.is_none();
         while let Some(index) = self.with_traffic(|traffic| traffic.exchanges.iter().position(is_open)) {
             self.end(index);
         }
@@ -314,18 +346,22 @@ impl Exchange {
     pub(crate) fn is_preliminary(&self) -> bool {
         let mut significant = self.significant().peekable();
         significant.peek().is_some()
-            && significant.all(|it| {
-                self.responses.iter().any(|response| response.id == it.id && response.is_preliminary)
+            && significant.all(|request| {
+                self.responses.iter().any(|response| response.id == request.id && response.is_preliminary)
             })
     }
 
+    /// Returns `true` if the exchange concerns a lock, and the server has responded with a final error.
     pub(crate) fn has_error(&self) -> bool {
         self.is_significant()
-            && self.responses.iter().any(|it| it.summary.answer == Answer::Error && !it.is_preliminary)
+            && self
+                .responses
+                .iter()
+                .any(|response| response.summary.answer == Answer::Error && !response.is_preliminary)
     }
 
     fn has_script(&self) -> bool {
-        self.significant().any(|it| it.access == Access::Script)
+        self.significant().any(|request| request.access == Access::Script)
     }
 
     pub(crate) fn is_significant(&self) -> bool {
@@ -370,6 +406,6 @@ mod tests {
             barrier.wait();
         });
         assert!(lock(&tap.state).turns.is_empty());
-        assert_eq!(tap.with_traffic(|it| it.exchanges[index].delivered), None);
+        assert_eq!(tap.with_traffic(|traffic| traffic.exchanges[index].delivered), None);
     }
 }

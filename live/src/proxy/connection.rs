@@ -22,6 +22,7 @@ const PARTIAL_REQUEST: Duration = Duration::from_millis(50);
 pub(super) struct Connection {
     caller: TcpStream,
     server: TcpStream,
+    /// The peer that has opened the connection. Until that is known, no cut or delay applies.
     source: OnceLock<Peer>,
     route: Arc<Route>,
     shared: Arc<Shared>,
@@ -40,8 +41,9 @@ pub(crate) enum Direction {
 }
 
 struct Chunk {
-    /// Empty at the end of the stream.
+    /// The bytes, of which there are none at the end of the stream.
     bytes: Vec<u8>,
+    /// The time at which the link's delay has passed.
     due: Instant,
     /// The exchange whose requests end in this chunk.
     arrival: Option<Arrival>,
@@ -106,6 +108,7 @@ impl Connection {
         self.is_delayed[direction as usize].store(false, Ordering::Relaxed);
     }
 
+    /// Reads one direction until it ends, shows the bytes to any tap, and queues them for the writer.
     fn read(&self, direction: Direction, queue: &SyncSender<Chunk>) {
         let (mut stream, _) = direction.orient(&self.caller, &self.server);
         let (mut buffer, mut partial) = ([0; CHUNK_BYTES], Vec::new());
@@ -122,14 +125,15 @@ impl Connection {
             let is_open = match (&self.tapped, direction) {
                 (Some(tapped), Direction::Request) => {
                     let mut parts = tapped.requests(&bytes);
-                    parts[0].0.splice(..0, partial.drain(..));
-                    let is_small = parts[0].0.len() < CHUNK_BYTES;
-                    if parts[0].1.is_empty()
-                        && is_small
+                    let first = &mut parts[0];
+                    first.bytes.splice(..0, partial.drain(..));
+                    // The start of a request is kept back if its end is about to follow. See `PARTIAL_REQUEST`.
+                    if first.requests.is_empty()
+                        && first.bytes.len() < CHUNK_BYTES
                         && tapped.has_partial_request()
-                        && self.caller_goes_on()
+                        && self.caller_sends_more()
                     {
-                        partial = parts.remove(0).0;
+                        partial = parts.remove(0).bytes;
                     }
                     self.forward_requests(tapped, parts, queue)
                 }
@@ -143,7 +147,7 @@ impl Connection {
     }
 
     /// Waits briefly for more bytes from the caller, and returns `true` if there are any.
-    fn caller_goes_on(&self) -> bool {
+    fn caller_sends_more(&self) -> bool {
         let peeked = self
             .caller
             .set_read_timeout(Some(PARTIAL_REQUEST))
@@ -155,20 +159,20 @@ impl Connection {
     fn forward_requests(&self, tapped: &Tapped, parts: Vec<Part>, queue: &SyncSender<Chunk>) -> bool {
         use Direction::{Request, Response};
         let mut arrival: Option<Arrival> = None;
-        for (bytes, requests) in parts {
+        for Part { bytes, requests } in parts {
             if let Some(previous) = arrival.filter(|_| !self.is_cut(Request)) {
                 tapped.tap.wait_for_part(previous.index);
             }
             arrival = tapped.arrive(requests);
             let delay = |direction| self.is_delayed[direction as usize].store(true, Ordering::Relaxed);
-            match arrival.and_then(|it| it.fault) {
+            match arrival.and_then(|arrival| arrival.fault) {
                 Some(Interference::LoseRequest) => {
                     self.close();
                     return false;
                 }
                 Some(Interference::LoseResponse) => self.is_muted.store(true, Ordering::Relaxed),
                 Some(Interference::HoldRequest) => {
-                    [Request, Response].into_iter().for_each(|it| self.cut(it))
+                    [Request, Response].into_iter().for_each(|direction| self.cut(direction))
                 }
                 Some(Interference::HoldResponse) => self.cut(Response),
                 Some(Interference::DelayRequest) => [Request, Response].into_iter().for_each(delay),
@@ -194,7 +198,9 @@ impl Connection {
         if let Some(ends) = self.ends(direction) {
             let mut state = lock(&self.shared.state);
             let link = state.links.entry(ends).or_default();
-            link.last_sent = (!bytes.is_empty()).then_some(due).or(link.last_sent);
+            if !bytes.is_empty() {
+                link.last_sent = Some(due);
+            }
             due += link.delay;
         }
         queue.send(Chunk { bytes, due, arrival }).is_ok()
@@ -211,6 +217,7 @@ impl Connection {
         }
     }
 
+    /// Delivers the chunks of one direction in order, each after its delay, any cut, and its turn at the tap.
     fn write(&self, direction: Direction, queue: Receiver<Chunk>) {
         let (_, mut stream) = direction.orient(&self.caller, &self.server);
         let _ = stream.set_nodelay(true);
@@ -225,7 +232,8 @@ impl Connection {
             let observed = self.tapped.as_ref().zip(chunk.arrival);
             if let Some((tapped, Arrival { index, fault, .. })) = observed {
                 tapped.tap.begin(index);
-                // A request that another fault held back may arrive after both have ended.
+                // The link is cut once the request has passed, unless the fault is over: a request that
+                // another fault held back may arrive after both have ended.
                 if fault == Some(Interference::HoldResponse) && self.is_cut(Direction::Response) {
                     self.cut(direction);
                 }
@@ -250,16 +258,19 @@ impl Connection {
             .wait_timeout_while(lock(state), delay, |_| is_open())
             .unwrap_or_else(PoisonError::into_inner);
         let is_delayed = || self.is_delayed[direction as usize].load(Ordering::Relaxed);
-        drop(changed.wait_while(state, |it| {
-            is_open() && (is_delayed() || it.links.entry(ends).or_default().cuts > 0)
+        drop(changed.wait_while(state, |state| {
+            is_open() && (is_delayed() || state.links.entry(ends).or_default().cuts > 0)
         }));
     }
 
+    /// Returns the sender and the receiver of a direction, or `None` while the source is unknown.
     fn ends(&self, direction: Direction) -> Option<(Peer, Peer)> {
         Some(direction.orient(*self.source.get()?, Peer::Node(self.route.node)))
     }
 
-    /// Handshakes and rewritten responses are short single writes, which loopback does not split.
+    /// Determines the source, unless that is known. Of several handshakes in `request`, the earliest counts.
+    ///
+    /// A handshake is a short single write, which loopback does not split, so one chunk has all of it.
     fn identify(&self, request: &[u8]) {
         let source = self.source.get().copied().or_else(|| match &self.route.source {
             Source::Known(peer) => Some(*peer),
@@ -275,6 +286,7 @@ impl Connection {
         }
     }
 
+    /// Applies the route's replacements. The responses concerned are short single writes, so one chunk has all of each.
     fn rewrite(&self, response: &mut Vec<u8>) {
         for (from, to) in &self.route.rewrites {
             if let Ok(text) = str::from_utf8(response) {

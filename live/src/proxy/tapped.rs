@@ -14,21 +14,28 @@ use crate::wire::{Decoder, Request, Response, Role};
 const SILENT_REQUEST: Duration = Duration::from_millis(5);
 
 /// A part of a chunk, and the requests that end in it.
-pub(super) type Part = (Vec<u8>, Vec<Request>);
+pub(super) struct Part {
+    pub(super) bytes: Vec<u8>,
+    pub(super) requests: Vec<Request>,
+}
 
 /// An exchange that has reached the proxy.
 #[derive(Clone, Copy)]
 pub(super) struct Arrival {
+    /// The index that the tap has given it.
     pub(super) index: usize,
     pub(super) fault: Option<Interference>,
+    /// The `id` of its last request.
     last_id: u64,
 }
 
+/// A connection's decoder, and its identity at the tap.
 pub(super) struct Tapped {
     pub(super) tap: Arc<dyn Observer>,
     decoder: Mutex<Box<dyn Decoder>>,
     client: usize,
     node: usize,
+    /// The peer port that the node sees.
     session: u16,
     /// Whether the server has closed the connection.
     is_disconnected: AtomicBool,
@@ -50,17 +57,18 @@ impl Tapped {
         }
         let mut decoder = lock(&self.decoder);
         let (mut requests, mut rest, mut parts) = (decoder.requests(chunk), chunk, Vec::new());
-        let is_significant = |it: &Request| it.role != Role::Chatter;
+        let is_significant = |request: &Request| request.role != Role::Chatter;
         let boundaries = if self.tap.splits_pipelines() { decoder.boundaries() } else { &[] };
         for &(id, following) in boundaries {
-            let count = requests.partition_point(|it| it.id <= id);
+            let count = requests.partition_point(|request| request.id <= id);
+            // A pipeline is split only between two requests that can concern a lock.
             if is_significant(&requests[count - 1]) && requests[count..].iter().any(is_significant) {
                 let bytes;
                 (bytes, rest) = rest.split_at(rest.len() - following);
-                parts.push((bytes.to_vec(), requests.drain(..count).collect()));
+                parts.push(Part { bytes: bytes.to_vec(), requests: requests.drain(..count).collect() });
             }
         }
-        parts.push((rest.to_vec(), requests));
+        parts.push(Part { bytes: rest.to_vec(), requests });
         parts
     }
 
@@ -94,9 +102,14 @@ impl Tapped {
         self.respond(responses)
     }
 
+    /// Shows every response to the tap. Returns `false` if the connection is to be lost because of any of them.
     fn respond(&self, responses: Vec<Response>) -> bool {
-        let faults = responses.into_iter().filter_map(|it| self.tap.respond((self.node, self.session), it));
-        !Vec::from_iter(faults).contains(&Interference::LoseResponse)
+        let mut is_lost = false;
+        for response in responses {
+            is_lost |=
+                self.tap.respond((self.node, self.session), response) == Some(Interference::LoseResponse);
+        }
+        !is_lost
     }
 
     pub(super) fn disconnect(&self) {

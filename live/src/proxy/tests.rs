@@ -1,3 +1,5 @@
+//! Cuts, delays and handshakes, on real loopback connections through a proxy.
+
 use std::io::{Read, Write};
 use std::net::Shutdown;
 

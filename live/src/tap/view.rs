@@ -56,14 +56,17 @@ pub(super) struct View(BTreeMap<String, Tracked>);
 
 struct Tracked {
     record: Record,
+    /// The client that wrote the value, if that is known.
     owner: Option<usize>,
+    /// The earliest time at which the owner can last have written or extended the record.
     written: Instant,
     /// The start of the read that returned the record.
     read: Instant,
 }
 
 impl View {
-    /// Replaces the state by a snapshot that was taken after `started`, and returns the changes.
+    /// Replaces the state by a snapshot that was taken after `started`, and returns the changes. `by` is the index of
+    /// the exchange to which they are attributed.
     pub(super) fn update(
         &mut self,
         node: usize,
@@ -90,6 +93,8 @@ impl View {
             });
         };
         let mut previous = std::mem::take(&mut self.0);
+        // First, the records that have ended. One with another session has, and so has one with another value that may
+        // have expired in between. Their successors then count as created.
         previous.retain(|name, old| {
             let new = snapshot.get(name).filter(|new| new.session == old.record.session);
             let may_have_expired =
@@ -106,8 +111,9 @@ impl View {
         for (name, record) in snapshot {
             let mut tracked = Tracked { record: record.clone(), owner: author, written, read: started };
             match previous.get(name) {
+                // A session's lock belongs to the client of that session, whichever exchange has the turn.
                 None if record.session.is_some() => {
-                    let by = exchanges.iter().rposition(|it| Some(it.session) == record.session);
+                    let by = exchanges.iter().rposition(|exchange| Some(exchange.session) == record.session);
                     tracked.owner = by.map(|index| exchanges[index].client);
                     note(name, Effect::Created, by, None);
                 }
@@ -117,8 +123,11 @@ impl View {
                 }
                 Some(old) => {
                     let effect = change_of_expiry(&old.record, record);
-                    effect.into_iter().for_each(|effect| note(name, effect, by, Some(old)));
+                    if let Some(effect) = effect {
+                        note(name, effect, by, Some(old));
+                    }
                     tracked.owner = old.owner;
+                    // Only the owner's own change of the expiry counts as a renewal.
                     if effect.is_none() || author != old.owner {
                         tracked.written = old.written;
                     }

@@ -79,7 +79,7 @@ impl Adapter {
                 format!("must respond to `setup` with \"protocol\": {VERSION}, the supported version");
             return Err(self.transport.process.fail(&problem));
         }
-        // Those of the previous run.
+        // Discards the events of the previous run.
         self.take_events();
         Ok(response.ready())
     }
@@ -93,7 +93,8 @@ impl Adapter {
     ) -> Result<RequestOutcome<Grant>> {
         let (op, fields) = operation.message(thread, lock);
         let wait = if let Operation::Acquire(wait) = operation { wait } else { Duration::ZERO };
-        Ok(self.transport.request(op, fields, wait.saturating_add(RESPONSE_TIMEOUT))?.map(|it| it.grant()))
+        let outcome = self.transport.request(op, fields, wait.saturating_add(RESPONSE_TIMEOUT))?;
+        Ok(outcome.map(|response| response.grant()))
     }
 
     /// Returns the events since the last call, each with the time of its arrival.
@@ -140,6 +141,7 @@ impl Adapter {
         Ok(self.perform(operation, 0, None)?.map(drop))
     }
 
+    /// Returns the value of a request that must succeed. Any other outcome kills the adapter.
     fn require_ok<T>(&self, op: &str, outcome: RequestOutcome<T>) -> Result<T> {
         match outcome {
             RequestOutcome::Ok(value) => Ok(value),

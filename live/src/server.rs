@@ -40,6 +40,7 @@ pub(crate) struct Cluster {
     system: Box<dyn System>,
     network: Network,
     nodes: Vec<Node>,
+    /// The URLs for each client, which lead to its own proxies.
     endpoints: Vec<Vec<String>>,
 }
 
@@ -55,7 +56,7 @@ impl Cluster {
         if config.clock_steps {
             config.kind.check(Fault::ClockStep)?;
         }
-        // Another program can take a port before the server binds it.
+        // Another program can take a port before the server binds it, so that failure is retried with new ports.
         for _ in 0..3 {
             match Self::start_once(config, files) {
                 Err(Error::Failed { tail, .. })
@@ -100,6 +101,7 @@ impl Cluster {
         (0..self.config.kind.nodes()).map(|_| Listener::bind()).collect()
     }
 
+    /// Creates the nodes, each behind a proxy through which the other nodes reach it.
     fn add_nodes(&mut self) -> io::Result<()> {
         let listeners = self.bind_for_each_node()?;
         for (index, listener) in listeners.iter().enumerate() {
@@ -108,6 +110,7 @@ impl Cluster {
         let handshakes: Vec<_> = self.nodes.iter().map(|node| self.system.handshake(node)).collect();
         for (node, listener) in self.nodes.iter().zip(listeners) {
             let source = Source::Handshake(handshakes.clone());
+            // A Redis Cluster replicates through the client port. Its peer port is that of the bus.
             let port = if self.config.kind.is_sharded() { node.port() } else { node.peer_port() };
             self.network.serve(listener, Route { source, node: node.index, port, rewrites: Vec::new() })?;
         }
@@ -126,6 +129,7 @@ impl Cluster {
         Ok(())
     }
 
+    /// Gives a client its own proxy to each node, so that a fault can affect that client alone.
     fn add_client(&mut self, client: usize) -> io::Result<()> {
         let listeners = self.bind_for_each_node()?;
         let ports: Vec<_> = listeners.iter().map(|listener| listener.port).collect();
@@ -134,6 +138,7 @@ impl Cluster {
             if node.is_sentinel || self.config.kind != Kind::Sentinel {
                 endpoints.push(self.system.url(listener.port));
             }
+            // Sentinels and shards return the addresses of nodes, which must lead to this client's proxies too.
             let rewrites = match self.config.kind {
                 _ if node.is_sentinel => redis::redirections(&self.nodes, &ports),
                 kind if kind.is_sharded() => redis::cluster::redirections(&self.nodes, &ports),
@@ -217,7 +222,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Returns the files of a database, from which another server recovers the same committed data.
+    /// Returns the files of a database, from which another server recovers the same committed data. The server is
+    /// paused meanwhile.
     pub(crate) fn snapshot(&self) -> Result<Template> {
         self.pause(0);
         let files = Template::of(&self.nodes[0]);

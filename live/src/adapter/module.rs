@@ -62,6 +62,7 @@ static GO_FILES: Files = files! { "go":
     "redsync/go.mod" "redsync/main.go"
 };
 
+// The directory and the language of each module that has several adapters.
 const REDISSON: (&str, Language) = ("redisson", Language::Java { main_class: "RedissonAdapter" });
 const SHEDLOCK: (&str, Language) = ("shedlock", Language::Java { main_class: "ShedLockAdapter" });
 const SPRING: (&str, Language) =
@@ -110,7 +111,8 @@ impl Module {
     /// Returns the main source file, which is the last one of its directory.
     pub(crate) fn source(&self) -> &'static str {
         let own = self.files().iter().rfind(|(path, _)| Path::new(path).starts_with(self.directory));
-        own.expect("every module is embedded").1
+        let (_, contents) = own.expect("every module is embedded");
+        contents
     }
 
     /// Builds the module, unless the cache has it. Setting `stop` ends the build with an error.
@@ -133,9 +135,11 @@ impl Module {
             };
             return Err(process.fail(&format!("failed.\nIt needs {needs}.")));
         }
-        fs::rename(draft.path(), &tree)
-            .or_else(|error| tree.is_dir().then_some(()).ok_or(error))
-            .context(action)
+        match fs::rename(draft.path(), &tree) {
+            // A concurrent build has finished first.
+            Err(_) if tree.is_dir() => Ok(()),
+            renamed => renamed.context(action),
+        }
     }
 
     /// Returns the command that starts the built adapter.
@@ -181,7 +185,7 @@ impl Module {
 
     /// Returns the place of the built tree, which differs for each version of the sources.
     fn tree(&self) -> Result<PathBuf> {
-        let chosen = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|it| it.is_absolute());
+        let chosen = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
         let cache = chosen.or_else(|| Some(env::home_dir()?.join(".cache")));
         let cache =
             cache.ok_or_else(|| io::Error::other("set HOME or XDG_CACHE_HOME")).context("find the cache")?;
@@ -190,6 +194,7 @@ impl Module {
         Ok(cache.join(format!("fencepost/{}-{:016x}", self.directory, hasher.finish())))
     }
 
+    /// Writes the sources into a temporary directory next to `tree`, from which a rename can move them there.
     fn unpack_beside(&self, tree: &Path) -> io::Result<tempfile::TempDir> {
         let cache = tree.with_file_name("");
         fs::create_dir_all(&cache)?;

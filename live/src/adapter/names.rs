@@ -20,8 +20,9 @@ pub struct AdapterInfo {
 
 /// Returns every adapter by its name.
 pub fn adapters() -> BTreeMap<&'static str, AdapterInfo> {
-    let modules = MODULES.iter().map(|it| (it.name, it.source(), it.servers, it.is_election));
-    let scripts = SHIPPED.iter().map(|it| (it.name, it.source, it.servers, false));
+    let modules =
+        MODULES.iter().map(|module| (module.name, module.source(), module.servers, module.is_election));
+    let scripts = SHIPPED.iter().map(|shipped| (shipped.name, shipped.source, shipped.servers, false));
     let all = modules.chain(scripts);
     all.map(|(name, source, servers, is_election)| {
         (name, AdapterInfo { source, server: servers[0].name(), is_election })
@@ -32,8 +33,8 @@ pub fn adapters() -> BTreeMap<&'static str, AdapterInfo> {
 /// Returns the adapter of a modelled library, or else that of another configuration of the same code.
 pub fn adapter_for(model: &str) -> Option<&'static str> {
     let (own, adapters) = (catalogue::library(model)?, adapters());
-    let related = catalogue::libraries().iter().filter(|it| it.source == own.source);
-    [own].into_iter().chain(related).map(|it| it.lock.name).find(|name| adapters.contains_key(name))
+    let related = catalogue::libraries().iter().filter(|library| library.source == own.source);
+    [own].into_iter().chain(related).map(|library| library.lock.name).find(|name| adapters.contains_key(name))
 }
 
 #[cfg(test)]

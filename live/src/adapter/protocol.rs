@@ -42,7 +42,8 @@ impl Setup {
     }
 }
 
-/// Never returns 0, which many libraries take to mean "forever", nor more than a 32-bit timer holds.
+/// Converts a duration for the protocol. It never returns 0, which many libraries take to mean "forever", nor more
+/// than a 32-bit timer holds.
 fn milliseconds(duration: Duration) -> i32 {
     i32::try_from(duration.as_millis()).unwrap_or(i32::MAX).max(1)
 }
@@ -54,12 +55,17 @@ pub(crate) struct Ready {
     pub(crate) library: Option<String>,
     /// Whether the adapter implements `check`.
     pub(crate) can_check: bool,
+    /// Whether it implements `extend`.
     pub(crate) can_extend: bool,
+    /// Whether a request can name one of several threads.
     pub(crate) has_threads: bool,
+    /// Whether the holder's thread can acquire the lock again.
     pub(crate) is_reentrant: bool,
+    /// Whether a request can name another lock than that of `setup`.
     pub(crate) has_names: bool,
     /// Whether the library is meant to renew in the background, if the adapter says.
     pub(crate) renews: Option<bool>,
+    /// Whether it is a candidate in a leader election, with `campaign` and `resign`.
     pub(crate) is_election: bool,
     /// An election's lease, or `None` if it is the requested one.
     pub(crate) lease: Option<Duration>,
@@ -139,7 +145,8 @@ impl<T> RequestOutcome<T> {
     }
 }
 
-/// Unknown fields are errors, because a misspelt `token` or `check` would silently change the experiment.
+/// The fields of any response. Unknown ones are errors, because a misspelt `token` or `check` would silently change
+/// the experiment.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Response {
@@ -183,7 +190,8 @@ impl Response {
         if !line.trim_ascii_start().starts_with(b"{") {
             return Err("expected a JSON object; logs belong on stderr".to_owned());
         }
-        if serde_json::from_slice::<Value>(line).is_ok_and(|it| it.get("event").is_some()) {
+        // The transport passes on an event only if it could not accept it.
+        if serde_json::from_slice::<Value>(line).is_ok_and(|message| message.get("event").is_some()) {
             return Err(r#"an event must be "started" or "stopped", once for each change and without an id"#
                 .to_owned());
         }

@@ -1,4 +1,4 @@
-//! The adapters that are embedded in the binary.
+//! The Python, Node.js and PHP adapters, whose source is embedded in the binary and passed to an interpreter.
 
 use std::process::Command;
 
@@ -18,6 +18,7 @@ pub struct Shipped {
     /// like this client.
     pub driver: Option<&'static [(&'static str, &'static str)]>,
     interpreter: Interpreter,
+    /// The command that installs the library.
     install: &'static str,
 }
 

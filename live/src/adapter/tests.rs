@@ -67,10 +67,11 @@ fn responses_reach_their_threads_in_any_order_and_around_events() {
         }
         read -r first; read -r second; respond "$second"; echo '{"event":"started"}'; respond "$first"; read -r _"#,
     );
-    let token = |thread| adapter.perform(Operation::Check, thread, None).unwrap().map(|it| it.token);
-    let tokens =
-        thread::scope(|scope| [1, 2].map(|it| scope.spawn(move || token(it))).map(|it| it.join().unwrap()));
-    assert_eq!(tokens, [1, 2].map(|it| RequestOutcome::Ok(Some(it))));
+    let token = |thread| adapter.perform(Operation::Check, thread, None).unwrap().map(|grant| grant.token);
+    let tokens = thread::scope(|scope| {
+        [1, 2].map(|thread| scope.spawn(move || token(thread))).map(|request| request.join().unwrap())
+    });
+    assert_eq!(tokens, [1, 2].map(|token| RequestOutcome::Ok(Some(token))));
     assert!(matches!(adapter.take_events()[..], [(_, Event::Started)]));
 }
 

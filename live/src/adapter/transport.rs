@@ -14,13 +14,16 @@ use serde_json::Value;
 use super::{Event, RequestOutcome, Response};
 use crate::process::{Context, Process, Result, background, lock, poll, printable};
 
+/// The limit on the length of a response.
 const MAX_LINE_KIB: u64 = 64;
 /// The limit on stderr between two responses.
 const MAX_LOG_MIB: u64 = 16;
 /// The number of unread events beyond which one counts as an invalid response.
 const MAX_EVENTS: usize = 1000;
+/// The interval at which a waiting request checks whether the adapter has exited or is paused.
 const TICK: Duration = Duration::from_millis(50);
 
+/// An adapter's process, and the channel to it.
 pub(super) struct Transport {
     pub(super) process: Process,
     channel: Channel,
@@ -30,8 +33,11 @@ pub(super) struct Transport {
     logged_bytes: AtomicU64,
 }
 
+/// The queues to and from two threads that write the adapter's stdin and read its stdout, so that no request blocks
+/// on a pipe.
 struct Channel {
     requests: Sender<String>,
+    /// Announces each request to the reading thread.
     pending: Sender<Pending>,
     events: Mutex<Receiver<(Instant, Event)>>,
 }
@@ -57,7 +63,8 @@ impl Transport {
         mut fields: Value,
         timeout: Duration,
     ) -> Result<RequestOutcome<Response>> {
-        let (id, (sender, response)) = (self.last_id.fetch_add(1, Ordering::Relaxed) + 1, mpsc::channel());
+        let id = self.last_id.fetch_add(1, Ordering::Relaxed) + 1;
+        let (sender, response) = mpsc::channel();
         fields["id"] = id.into();
         fields["op"] = op.into();
         // If the adapter has exited, `receive` reports that.
@@ -71,6 +78,7 @@ impl Transport {
         })
     }
 
+    /// Waits for the line that responds to a request, or returns the problem. Paused time does not count.
     fn receive(
         &self,
         response: &Receiver<Vec<u8>>,
@@ -84,6 +92,7 @@ impl Transport {
                     "flooded stderr with over {MAX_LOG_MIB} MiB before it responded to `{op}`"
                 ));
             }
+            // Checked before the wait, so that a response that was written just before the exit is still received.
             let has_exited = self.process.reap().is_some();
             match response.recv_timeout(TICK) {
                 Ok(line) if line.len() as u64 > MAX_LINE_KIB << 10 => {
@@ -104,6 +113,7 @@ impl Transport {
         ))
     }
 
+    /// Says why no response can come. An adapter whose stdout has closed gets a second to exit.
     fn describe_end(&self) -> String {
         poll(Duration::from_secs(1), || self.process.reap().is_some());
         self.process.reap().map_or_else(|| "closed stdout".to_owned(), |status| format!("exited ({status})"))
@@ -139,13 +149,15 @@ fn read_lines(pipe: PipeReader, awaited: &Receiver<Pending>, events: &SyncSender
         if event.is_some_and(|event| events.try_send((Instant::now(), event)).is_ok()) {
             continue;
         }
+        // A line that no request awaits is kept for the next request.
         if pending.is_empty() {
             let Ok(request) = awaited.recv() else { return };
             pending.push(request);
         }
         pending.extend(awaited.try_iter());
         let index = pending.iter().position(|(id, _)| message["id"] == *id).unwrap_or(0);
-        let _ = pending.remove(index).1.send(line);
+        let (_, request) = pending.remove(index);
+        let _ = request.send(line);
     }
 }
 

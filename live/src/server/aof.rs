@@ -15,10 +15,12 @@ use crate::process::{background, entries, lock};
 const SYNC_INTERVAL: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
+/// Tracks how much of a server's append-only file counts as synced. Its thread ends when it is dropped.
 pub(super) struct Aof(Arc<Mutex<State>>);
 
 struct State {
     directory: PathBuf,
+    /// The file to which the server appends.
     file: PathBuf,
     synced_bytes: u64,
     synced_at: Instant,
@@ -72,8 +74,9 @@ impl State {
         Ok(unsynced)
     }
 
+    /// Returns the number of bytes since the last sync. Follows the server to a new file.
     fn measure_unsynced(&mut self) -> u64 {
-        // Since Redis 7, each rewrite starts a file with the next number.
+        // Since Redis 7, each rewrite starts a file with the next number. A longer name has a higher one.
         let file = entries(&self.directory.join("appendonlydir"))
             .filter(|path| path.to_string_lossy().ends_with(".incr.aof"))
             .max_by_key(|path| (path.as_os_str().len(), path.clone()))

@@ -8,9 +8,10 @@ use std::{fs, io};
 
 use crate::process::{Error, Result, find, lock, os, search_path};
 
-/// Allows for a server that caches the time.
+/// The difference that is accepted between a server's time and the expected one. A server may cache the time.
 const TOLERANCE_SECONDS: f64 = 0.01;
 
+/// One server's wall clock. libfaketime reads its offset from `file` whenever the server asks for the time.
 pub(super) struct Clock {
     file: PathBuf,
     offset_ms: Mutex<i64>,
@@ -37,6 +38,7 @@ impl Clock {
         Ok(clock)
     }
 
+    /// Makes a command run with this clock. Its monotonic clock stays real.
     pub(super) fn preload(&self, command: &mut Command) -> Result<()> {
         let mut libraries = library()?.into_os_string();
         // A shared jemalloc, as in Debian's Redis, deadlocks with libfaketime unless libc's allocator precedes it.

@@ -96,6 +96,7 @@ impl Kind {
         matches!(self, Self::Redis | Self::Valkey | Self::Sentinel | Self::Redlock) || self.is_sharded()
     }
 
+    /// Returns `true` if the servers form a Redis Cluster.
     pub(crate) fn is_sharded(self) -> bool {
         matches!(self, Self::RedisCluster | Self::RedisShards)
     }
@@ -168,13 +169,12 @@ impl Config {
 
     /// Returns the default settings.
     pub(crate) fn new(kind: Kind, clients: usize) -> Self {
-        let down_after = Duration::from_secs(1);
         Self {
             kind,
             clients,
             persistence: Persistence::None,
             clock_steps: false,
-            down_after,
+            down_after: Duration::from_secs(1),
             node_timeout: Duration::from_secs(15),
             requires_full_coverage: true,
             synchronous_commit: true,

@@ -1,4 +1,4 @@
-//! An etcd cluster.
+//! Starts the members of an etcd cluster, and finds their leader.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -64,6 +64,7 @@ impl System for Etcd {
         Some(Box::new(wire::Etcd::new(cluster.nodes.iter().map(Node::port), lock)))
     }
 
+    /// A deposed leader may not know of its successor, so the claim with the highest term wins.
     fn leader(&self, cluster: &Cluster) -> Option<usize> {
         let claim = |node: &Node| {
             let status = status(node).filter(|status| status["leader"] == status["header"]["member_id"])?;
@@ -75,5 +76,7 @@ impl System for Etcd {
 
 fn status(node: &Node) -> Option<Value> {
     let response = node.request("POST /v3/maintenance/status HTTP/1.0\r\nContent-Length: 2\r\n\r\n{}")?;
-    serde_json::from_str(&response.skip_while(|line| !line.is_empty()).collect::<String>()).ok()
+    // An empty line ends the headers.
+    let body: String = response.skip_while(|line| !line.is_empty()).collect();
+    serde_json::from_str(&body).ok()
 }

@@ -1,4 +1,4 @@
-//! One MySQL server.
+//! Initialises and starts one MySQL server.
 
 use std::fs;
 use std::path::PathBuf;
@@ -43,7 +43,7 @@ impl Mysql {
 
     fn mysqld(&self, node: &Node) -> Command {
         let mut command = node.command(&self.server);
-        // This must come first.
+        // `--no-defaults` must be the first option.
         command.arg("--no-defaults").args(OPTIONS).env("HOME", node.path(""));
         for (option, file) in [("datadir", "data"), ("tmpdir", "")] {
             command.arg(format!("--{option}={}", node.path(file).display()));
@@ -52,6 +52,7 @@ impl Mysql {
         command
     }
 
+    /// Initialises the data directory, with the clients' database and a superuser whose name is the secret.
     fn create_data(&self, node: &Node) -> Result<()> {
         let (file, user) = (node.path("init.sql"), self.user);
         let sql =

@@ -14,14 +14,16 @@ use super::{Config, Kind, Persistence, system};
 use crate::process::{Directory, Process, Result, lock};
 use crate::proxy::connect;
 
+/// One server of a cluster. Its ports and files outlast its process, so that it can restart with them.
 pub(super) struct Node {
     pub(super) index: usize,
     pub(super) is_sentinel: bool,
     /// The port of the proxy through which other nodes connect.
     pub(super) advertised_port: u16,
-    /// The same for the bus of a Redis Cluster, which listens on the peer port.
+    /// The port of the proxy for the bus of a Redis Cluster. The bus itself listens on the peer port.
     pub(super) advertised_bus_port: Option<u16>,
     pub(super) clock: Option<Clock>,
+    /// Present only if the server syncs every second, so that a power loss can lose writes.
     pub(super) aof: Option<Aof>,
     /// Held during a start, so that concurrent restarts spawn one process.
     pub(super) starting: Mutex<()>,
@@ -57,6 +59,7 @@ impl Node {
         self.port.number
     }
 
+    /// Returns the port for other nodes: a second one for etcd and Redis Cluster, or else the clients' port.
     pub(super) fn peer_port(&self) -> u16 {
         self.peer_port.as_ref().unwrap_or(&self.port).number
     }
@@ -84,6 +87,7 @@ impl Node {
         }
     }
 
+    /// Returns `true` if the server is running and not paused.
     pub(super) fn is_responsive(&self) -> bool {
         self.process().is_some_and(|process| !process.is_paused() && process.reap().is_none())
     }
@@ -97,7 +101,10 @@ impl Node {
 
     /// Sends a request past the proxies and returns the lines of the response, or `None` if the node is unreachable.
     pub(super) fn request(&self, request: &str) -> Option<impl Iterator<Item = String> + use<>> {
-        let mut stream = self.is_responsive().then(|| connect(self.port()))?.ok()?;
+        if !self.is_responsive() {
+            return None;
+        }
+        let mut stream = connect(self.port()).ok()?;
         stream.set_read_timeout(Some(Duration::from_secs(1))).ok()?;
         stream.write_all(request.as_bytes()).ok()?;
         Some(BufReader::new(stream).lines().map_while(io::Result::ok))
@@ -129,6 +136,7 @@ impl Port {
 
     fn try_reserve(number: u16) -> io::Result<Self> {
         let port = Self { number, _lock: UdpSocket::bind((Ipv4Addr::LOCALHOST, number))? };
+        // This only tests that the TCP port is free. It is closed again for the server to bind.
         TcpListener::bind((Ipv4Addr::LOCALHOST, number))?;
         Ok(port)
     }

@@ -1,4 +1,4 @@
-//! PostgreSQL, with an optional streaming standby.
+//! Initialises and starts PostgreSQL, with an optional streaming standby, and promotes that standby.
 
 use std::cmp::Reverse;
 use std::fs;
@@ -116,6 +116,7 @@ impl System for Postgres {
     /// Marks the server's System V segment for removal when the server exits. SIGKILL would otherwise leak it.
     fn after_start(&self, node: &Node) {
         let lock_file = fs::read_to_string(node.path("data/postmaster.pid")).unwrap_or_default();
+        // The seventh line has the segment's key and ID.
         if let Some(segment) = lock_file.lines().nth(6).and_then(|line| line.split_whitespace().nth(1)) {
             let mut ipcrm = Command::new("ipcrm");
             os::drop_root(ipcrm.args(["-m", segment]));
@@ -128,6 +129,7 @@ impl System for Postgres {
             || self.query(node, "SELECT status FROM pg_stat_wal_receiver").as_deref() == Some("streaming")
     }
 
+    /// A promoted standby takes precedence over the old primary.
     fn leader(&self, cluster: &Cluster) -> Option<usize> {
         cluster.nodes.iter().rposition(|node| !node.path(STANDBY_SIGNAL).exists())
     }

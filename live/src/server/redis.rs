@@ -1,4 +1,4 @@
-//! Redis and Valkey: independent servers, replicas with Sentinel, or a cluster.
+//! Configures and starts Redis and Valkey: independent servers, replicas with Sentinel, or a cluster.
 
 pub(super) mod cluster;
 
@@ -38,6 +38,7 @@ impl System for Redis {
         format!("redis://127.0.0.1:{port}")
     }
 
+    /// A sentinel names its connections after the start of its ID, and a replica announces its port.
     fn handshake(&self, node: &Node) -> String {
         if node.is_sentinel {
             format!("sentinel-{:.8}-", node_id(node))
@@ -93,6 +94,7 @@ impl System for Redis {
             Kind::Redlock | Kind::RedisShards => None,
             Kind::RedisCluster => cluster::leader(cluster),
             Kind::Sentinel => {
+                // The sentinel with the highest configuration epoch knows of the latest failover.
                 let sentinels = cluster.nodes.iter().filter(|node| node.is_sentinel);
                 let (_, port) = sentinels.filter_map(monitored_primary).max()?;
                 cluster.nodes.iter().position(|node| node.advertised_port == port)
@@ -146,7 +148,7 @@ fn sentinel_config(cluster: &Cluster, node: &Node) -> Vec<String> {
     lines
 }
 
-/// Returns the name of a sentinel, or of a node in a cluster.
+/// Returns the ID of a sentinel, or of a node in a cluster. Redis requires 40 characters.
 pub(super) fn node_id(node: &Node) -> String {
     (node.index + 1).to_string().repeat(40)
 }
@@ -177,6 +179,7 @@ fn bulk_string(port: u16) -> String {
 
 /// Returns the lines of a command's response without RESP's length headers, or none if the node is unreachable.
 pub(super) fn query(node: &Node, command: &str) -> Vec<String> {
+    // The response to `PING` marks the end, so that RESP need not be parsed.
     let lines = node.request(&format!("{command}\r\nPING\r\n")).into_iter().flatten();
     lines.take_while(|line| line != "+PONG").filter(|line| !line.starts_with(['*', '$'])).collect()
 }

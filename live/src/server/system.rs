@@ -14,7 +14,9 @@ use super::{Cluster, Kind, Node};
 use crate::process::{Context, Result, run};
 use crate::wire::Wire;
 
+/// An installed server program: how to configure it, start it and query it.
 pub(super) trait System: Send + Sync {
+    /// Returns the product and its version, such as `Redis 7.0.15`.
     fn version(&self) -> Result<String>;
 
     /// Returns the URL for a client that connects to `port`.
@@ -28,16 +30,19 @@ pub(super) trait System: Send + Sync {
         Ok(())
     }
 
+    /// Returns the command that starts or restarts a node.
     fn command(&self, cluster: &Cluster, node: &Node) -> Command;
 
     /// Returns text that the node logs once it owns its ports. Nothing connects to them earlier.
     fn listening_message(&self, node: &Node) -> &'static str;
 
+    /// Runs after each start of a node, before the proxies forward to it.
     fn after_start(&self, _: &Node) {}
 
     /// Returns `true` once a node of a new cluster replicates and can take part in a failover.
     fn has_joined(&self, cluster: &Cluster, node: &Node) -> bool;
 
+    /// Returns the primary or leader as the servers report it, which may be a node that is down.
     fn leader(&self, cluster: &Cluster) -> Option<usize>;
 
     /// Returns a decoder of the protocol and a reader of the state. With a `lock`, it skips the records of others.

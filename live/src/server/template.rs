@@ -1,4 +1,6 @@
-//! A copy of a data directory. It is kept in memory, so no exit can leave it behind.
+//! Copies a server's data directory, so that further servers can start from it without being initialised.
+//!
+//! The copy is kept in memory, so no exit can leave it behind.
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -34,6 +36,7 @@ impl Cache {
     }
 }
 
+/// Gives a node's directory to the user that runs its server.
 pub(super) fn give_directory(node: &Node) -> Result<()> {
     os::disown(&node.path("")).context("give the server its directory")
 }
@@ -50,7 +53,7 @@ struct Entry {
 }
 
 impl Template {
-    /// Copies the files of a server that is paused, which leaves what a crash would.
+    /// Copies the files of a paused server. They are as a crash would leave them, so a server can recover from them.
     pub(super) fn of(node: &Node) -> Result<Self> {
         let mut template = Self::read(&node.path("data")).context("read the server's files")?;
         // PostgreSQL would refuse to start while the process that this file names is running.
@@ -129,7 +132,9 @@ mod tests {
         template.write(&copy).unwrap();
 
         assert_eq!(fs::read_to_string(copy.join("base/1")).unwrap(), "page");
-        let access = |path: PathBuf| path.metadata().map(|it| (it.mode(), it.uid(), it.gid())).unwrap();
+        let access = |path: PathBuf| {
+            path.metadata().map(|metadata| (metadata.mode(), metadata.uid(), metadata.gid())).unwrap()
+        };
         for (path, _) in modes {
             assert_eq!(access(copy.join(path)), access(original.join(path)), "{path}");
         }

@@ -1,4 +1,4 @@
-//! A standalone ZooKeeper server.
+//! Locates, configures and starts a standalone ZooKeeper server.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -10,11 +10,12 @@ use super::{Cluster, Node};
 use crate::process::{Context, Error, Result, java, run};
 use crate::wire::{self, Wire};
 
-/// Debian's archives name their dependencies.
+/// Debian's archives name their dependencies, so the class path needs only these two.
 const DEBIAN_JAR: &str = "/usr/share/java/zookeeper.jar";
 const DEBIAN_LOGGER: &str = "/usr/share/java/slf4j-simple.jar";
 
-/// Sessions expire at a tick, which must be short beside the audit's lease. A killed server loses no unsynced data.
+/// The settings in `zoo.cfg`. Sessions expire only at a tick, so that must be much shorter than the audit's lease.
+/// Nothing is synced, because a killed server loses no unsynced data.
 const SETTINGS: &str = "tickTime=100
 maxSessionTimeout=60000
 forceSync=no
@@ -32,7 +33,7 @@ pub(super) struct ZooKeeper {
 
 impl ZooKeeper {
     pub(super) fn find() -> Result<Self> {
-        let class_path = match env::var_os("ZOOKEEPER_HOME").and_then(|it| std::path::absolute(it).ok()) {
+        let class_path = match env::var_os("ZOOKEEPER_HOME").and_then(|home| std::path::absolute(home).ok()) {
             Some(home) if home.join("lib").is_dir() => home.join("lib/*").into(),
             Some(home) => {
                 let install = "export ZOOKEEPER_HOME=DIR   # an unpacked binary release".to_owned();
@@ -47,6 +48,7 @@ impl ZooKeeper {
         Ok(Self { java: java::find()?, class_path })
     }
 
+    /// Adds the arguments that make `java` run a class of ZooKeeper.
     fn with_class(&self, mut command: Command, class: &str) -> Command {
         command
             .args(java::QUICK_START)
@@ -82,12 +84,13 @@ impl System for ZooKeeper {
         command
     }
 
-    /// The last step of the start. Version 3.8.0 never responds on a connection that it accepts earlier.
+    /// Returns the message of the last step of the start. Version 3.8.0 never responds on a connection that it accepts
+    /// earlier.
     fn listening_message(&self, _: &Node) -> &'static str {
         "Using checkIntervalMs"
     }
 
-    /// The first requests load classes, which must not count as a client's delay.
+    /// Reads the state as a warm-up: the first requests load classes, which must not count as a client's delay.
     fn has_joined(&self, _: &Cluster, node: &Node) -> bool {
         wire::ZooKeeper::new(node.port()).read(0).is_some()
     }

@@ -1,4 +1,4 @@
-//! Redis Cluster. Each node starts with a finished table of nodes, so nothing has to meet or migrate.
+//! Configures Redis Cluster. Each node starts with a finished table of nodes, so none has to meet or migrate.
 
 use std::ops::Range;
 use std::{fs, io};
@@ -39,37 +39,41 @@ pub(super) fn configure(cluster: &Cluster, node: &Node) -> io::Result<Vec<String
     ])
 }
 
+/// Returns the line for `node` in a `nodes.conf`. `is_own` says that the file is that node's.
 fn entry(cluster: &Cluster, node: &Node, is_own: bool) -> String {
     let shard = node.index % SHARDS;
     let Range { start, end } = slots(cluster.config.kind)[shard];
-    let (role, slots) = match node.index < SHARDS {
-        true => ("master -".to_owned(), format!(" {start}-{}", end - 1)),
-        false => (format!("slave {}", node_id(&cluster.nodes[shard])), String::new()),
+    let (role, slots) = if node.index < SHARDS {
+        ("master -".to_owned(), format!(" {start}-{}", end - 1))
+    } else {
+        (format!("slave {}", node_id(&cluster.nodes[shard])), String::new())
     };
-    let (address, own) =
-        (format!("{}@{}", node.advertised_port, bus_port(node)), if is_own { "myself," } else { "" });
-    format!("{} 127.0.0.1:{address} {own}{role} 0 0 {} connected{slots}\n", node_id(node), shard + 1)
+    let address = format!("{}@{}", node.advertised_port, bus_port(node));
+    let myself = if is_own { "myself," } else { "" };
+    let epoch = shard + 1;
+    format!("{} 127.0.0.1:{address} {myself}{role} 0 0 {epoch} connected{slots}\n", node_id(node))
 }
 
 fn bus_port(node: &Node) -> u16 {
     node.advertised_bus_port.expect("a cluster has a bus")
 }
 
+/// Returns `true` if a node sees a healthy cluster and, where shards have replicas, its replication is running.
 pub(super) fn has_joined(kind: Kind, node: &Node) -> bool {
-    let says = |command: &str, text: &str| query(node, command).iter().any(|line| line.contains(text));
+    let reports = |command: &str, text: &str| query(node, command).iter().any(|line| line.contains(text));
     let link = if node.index < SHARDS { "state=online" } else { "master_link_status:up" };
-    says("CLUSTER INFO", "cluster_state:ok")
-        && !says("CLUSTER NODES", "fail")
-        && (kind == Kind::RedisShards || says("INFO replication", link))
+    reports("CLUSTER INFO", "cluster_state:ok")
+        && !reports("CLUSTER NODES", "fail")
+        && (kind == Kind::RedisShards || reports("INFO replication", link))
 }
 
-/// Returns the primary of the first shard. A replaced one may not know of its successor, who has a higher epoch.
+/// Returns the primary of the first shard. A replaced one may not know of its successor, which has a higher epoch.
 pub(super) fn leader(cluster: &Cluster) -> Option<usize> {
     let claim = |index: usize| {
-        let own = query(&cluster.nodes[index], "CLUSTER NODES")
-            .into_iter()
-            .find(|it| it.contains("myself,master"))?;
-        Some((own.split(' ').nth(6)?.parse::<u64>().ok()?, index))
+        let lines = query(&cluster.nodes[index], "CLUSTER NODES");
+        let own = lines.into_iter().find(|line| line.contains("myself,master"))?;
+        let epoch: u64 = own.split(' ').nth(6)?.parse().ok()?;
+        Some((epoch, index))
     };
     cluster.config.kind.lock_servers().into_iter().filter_map(claim).max().map(|(_, index)| index)
 }

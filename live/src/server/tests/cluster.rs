@@ -3,7 +3,7 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use fencepost_checker::history::Event;
+use fencepost_checker::history::{Event, NodeId};
 use fencepost_models::harness::run::run;
 
 use super::{assert_acquires, assert_excluded, eventually, scenario, start};
@@ -23,7 +23,8 @@ const RUNS: u32 = 9;
 #[ignore = "needs Redis: .ci/full runs it"]
 fn real_cluster_loses_a_grant_only_if_replication_is_cut() {
     for is_cut in [true, false] {
-        let (cluster, [first, second]) = start(Kind::RedisCluster, |it| it.node_timeout = NODE_TIMEOUT);
+        let (cluster, [first, second]) =
+            start(Kind::RedisCluster, |config| config.node_timeout = NODE_TIMEOUT);
         assert_eq!(cluster.leader(), Some(PRIMARY));
         if is_cut {
             cluster.cut(Peer::Node(PRIMARY), Peer::Node(REPLICA));
@@ -47,7 +48,7 @@ fn real_cluster_names_only_the_proxies_of_the_client_that_asks() {
     use std::io::Write;
     let cluster = Cluster::start(&Config::new(Kind::RedisShards, 1)).unwrap();
     let ports =
-        Vec::from_iter(cluster.endpoints(0).iter().map(|it| it.rsplit(':').next().unwrap().to_owned()));
+        Vec::from_iter(cluster.endpoints(0).iter().map(|url| url.rsplit(':').next().unwrap().to_owned()));
     for protocol in [2, 3] {
         // `foo` is on the third shard.
         for command in ["CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES", "GET foo"] {
@@ -56,7 +57,7 @@ fn real_cluster_names_only_the_proxies_of_the_client_that_asks() {
             let response = std::io::read_to_string(stream).unwrap();
             assert!(response.contains(&ports[2]), "{response}");
             assert!(
-                cluster.nodes.iter().all(|it| !response.contains(&format!(":{}", it.advertised_port))),
+                cluster.nodes.iter().all(|node| !response.contains(&format!(":{}", node.advertised_port))),
                 "{response}"
             );
         }
@@ -78,9 +79,10 @@ fn measure(fault: fn(&Cluster), node: usize, accepts: bool) -> Vec<Duration> {
         started.elapsed()
     };
     sorted(thread::scope(|scope| {
-        let runs =
-            Vec::from_iter(clusters.iter().zip(0..).map(|(it, run)| scope.spawn(move || once(it, run))));
-        runs.into_iter().map(|it| it.join().unwrap()).collect()
+        let runs = Vec::from_iter(
+            clusters.iter().zip(0..).map(|(cluster, run)| scope.spawn(move || once(cluster, run))),
+        );
+        runs.into_iter().map(|run| run.join().unwrap()).collect()
     }))
 }
 
@@ -94,15 +96,17 @@ fn predict(kinds: &[&str], is_promotion: bool) -> Vec<Duration> {
     let scenario = scenario("redis-cluster", &parameters, &String::from_iter(kinds.iter().map(fault)));
     let once = |seed| {
         let output = run(&scenario.run_config(scenario.rows()[0], seed));
-        let mut entries = output.entries.iter().skip_while(|it| !matches!(it.event, Event::Nemesis(_)));
-        let struck_ns = entries.next().unwrap().time_ns;
-        let end = match is_promotion {
-            true => entries.find(|it| matches!(&it.event, Event::Block(it) if !it.blocked)),
-            false => entries
-                .filter(|it| matches!(&it.event, Event::Grant(it) if output.header.nodes[it.server.0 as usize] == "redis-1"))
-                .last(),
+        let mut entries = output.entries.iter().skip_while(|entry| !matches!(entry.event, Event::Nemesis(_)));
+        let fault_ns = entries.next().unwrap().time_ns;
+        let is_old_primary = |server: NodeId| output.header.nodes[server.0 as usize] == "redis-1";
+        let end = if is_promotion {
+            entries.find(|entry| matches!(&entry.event, Event::Block(block) if !block.blocked))
+        } else {
+            entries
+                .filter(|entry| matches!(&entry.event, Event::Grant(grant) if is_old_primary(grant.server)))
+                .last()
         };
-        Duration::from_nanos(end.unwrap().time_ns - struck_ns)
+        Duration::from_nanos(end.unwrap().time_ns - fault_ns)
     };
     sorted((0..100).map(once).collect())
 }
@@ -116,7 +120,8 @@ fn sorted(mut times: Vec<Duration>) -> Vec<Duration> {
 #[track_caller]
 fn assert_agrees(what: &str, real: &[Duration], model: &[Duration]) {
     let summary = |times: &[Duration]| {
-        let [median, low, high] = [times.len() / 2, 0, times.len() - 1].map(|it| times[it].as_secs_f64());
+        let [median, low, high] =
+            [times.len() / 2, 0, times.len() - 1].map(|index| times[index].as_secs_f64());
         format!("{median:.2} s ({low:.2} to {high:.2})")
     };
     println!("| {what} | {} | {} |", summary(real), summary(model));

@@ -54,7 +54,7 @@ fn is_loss_predicted(lock: &str, isolation: &str) -> bool {
         scenario(lock, &format!("clients = 2, jobs = 1, work = '1s', mysql_isolation = '{isolation}'"), "");
     let selection = Selection { rows: vec![(scenario.rows()[0], 10)], first_seed: 0 };
     let row = &run_scenario(&scenario, &selection, &Options::default(), &|| {}).unwrap().rows[0];
-    let [holders, debits] = row.compared_with(row).map(|it| it.model.hits);
+    let [holders, debits] = row.compared_with(row).map(|comparison| comparison.model.hits);
     assert_eq!(holders, 0, "{lock}");
     debits > 0
 }

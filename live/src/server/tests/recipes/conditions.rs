@@ -12,10 +12,15 @@ const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 fn check(storage: &str, start: impl Fn() -> Vec<Cluster>) {
     // The files name the recipes, so that a new one cannot go untested. Only the key has no read.
     let files = entries(&Path::new(ROOT).join("reports/recipes").join(storage));
-    let reads = files.filter_map(|it| Some(it.file_name()?.to_str()?.split_once("-read.")?.0.to_owned()));
+    let reads = files.filter_map(|path| {
+        let (recipe, _) = path.file_name()?.to_str()?.split_once("-read.")?;
+        Some(recipe.to_owned())
+    });
     for recipe in reads.chain(["key".to_owned()]) {
         let clusters = start();
-        let urls = clusters.iter().flat_map(|it| it.nodes.iter().map(|node| it.system.url(node.port())));
+        let urls = clusters
+            .iter()
+            .flat_map(|cluster| cluster.nodes.iter().map(|node| cluster.system.url(node.port())));
         let mut python = system::isolated(&find("python3", &search_path(), "apt install python3").unwrap());
         python
             .current_dir(ROOT)

@@ -42,7 +42,10 @@ impl Case {
     /// Returns this case with a timeout at each request, both lost and delivered.
     pub(super) fn timeouts(self, procedure: &Procedure) -> Vec<Case> {
         let fates = |request| [false, true].map(|is_delivered| Timeout { request, is_delivered });
-        (0..procedure.requests.len()).flat_map(fates).map(|it| Case { timeout: Some(it), ..self }).collect()
+        (0..procedure.requests.len())
+            .flat_map(fates)
+            .map(|timeout| Case { timeout: Some(timeout), ..self })
+            .collect()
     }
 }
 
@@ -120,7 +123,7 @@ fn run(
         vec![Writer::new(procedure, 0, 9, case.stale), Writer::new(procedure, 1, case.new_token, case.new)];
     let (mut timeout, mut token, mut trace) = (case.timeout, case.new_token, format!("{case:?}"));
     for _ in 0..REQUEST_LIMIT {
-        if let Some(timeout) = timeout.take_if(|it| writers[0].is_at(it.request)) {
+        if let Some(timeout) = timeout.take_if(|timeout| writers[0].is_at(timeout.request)) {
             let abandoned = writers[0].time_out(timeout.is_delivered, 2);
             writers.push(abandoned);
         }
@@ -178,7 +181,8 @@ impl Schedule {
             self.choices.push((0, count));
         }
         self.depth += 1;
-        self.choices[self.depth - 1].0
+        let (choice, _) = self.choices[self.depth - 1];
+        choice
     }
 
     /// Moves to the next path. Returns `false` after the last.

@@ -206,7 +206,8 @@ fn real_commit_after_a_lock_wait_timeout_applies_a_debit_without_recording_it() 
     server.prepare(&recipe, "innodb_lock_wait_timeout = 1").reset(100);
     let [blocker, writer, _] = &mut server.writers;
     blocker.client.query("BEGIN; SELECT * FROM debits FOR UPDATE").unwrap();
-    let errors = recipe.requests.iter().filter_map(|it| writer.client.query(&bind(it, &debit)).err());
+    let errors =
+        recipe.requests.iter().filter_map(|request| writer.client.query(&bind(request, &debit)).err());
     assert!(matches!(Vec::from_iter(errors)[..], [Failure::Refused(LOCK_WAIT_TIMEOUT, _)]));
     assert_eq!((number(&mut server.observer, "SELECT COUNT(*) FROM debits"), server.balance()), (0, 99));
 }

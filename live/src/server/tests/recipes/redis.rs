@@ -75,8 +75,8 @@ impl Store for Redis {
             ref other => panic!("{request} returned {other:?}"),
         };
         let named = |(name, value): (&str, Option<i64>)| Some((name.to_owned(), value?));
-        let reply =
-            values.map_or(Reply::Nothing, |it| Reply::Values(it.into_iter().filter_map(named).collect()));
+        let reply = values
+            .map_or(Reply::Nothing, |pairs| Reply::Values(pairs.into_iter().filter_map(named).collect()));
         self.replies.insert(connection, reply);
     }
 

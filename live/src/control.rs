@@ -1,4 +1,6 @@
-//! The control: shows that the lock works at all, and how long a grant lasts.
+//! The control run, which precedes the measured runs. Two clients show that the lock excludes, is released and expires.
+//!
+//! A client that fails one of these would make the runs under faults meaningless.
 
 mod release;
 
@@ -30,6 +32,7 @@ pub struct Control {
     pub(crate) expiry: Expiry,
     /// Whether a release was seen to free the lock. If not, the machine was too slow to tell.
     pub(crate) is_release_proven: bool,
+    /// The duration of the control run, which counts towards a batch's time budget.
     pub(crate) took: Duration,
 }
 
@@ -111,6 +114,7 @@ fn run(plan: &Plan, pool: &Pool) -> Result<Control, Error> {
     testbed.connect_all(2)?;
     must_acquire(testbed, &second, "a second client could not acquire a free lock")?;
     let expiry = probe_expiry(testbed, &second, &first, lease)?;
+    // An adapter declares a lock without a lease by a lease of 0. Otherwise, the lease may be in the wrong unit.
     if expiry == Expiry::Never && grant.lease != Some(Duration::ZERO) {
         return Err(Error::NoExpiry);
     }
@@ -136,7 +140,8 @@ fn probe_other_lock(testbed: &Testbed<'_>, adapter: &Adapter, lease: Duration) -
     Ok(adapter.release().map(drop)?)
 }
 
-/// Lets `waiter` contend for the lock that `holder` has just acquired.
+/// Lets `waiter` contend for the lock that `holder` has just acquired: for two leases while the holder runs, and
+/// then for two while it is paused.
 fn probe_expiry(
     testbed: &Testbed<'_>,
     holder: &Adapter,
@@ -147,6 +152,7 @@ fn probe_expiry(
     if acquire(testbed, waiter, lease * 2)?.is_ok() {
         let held = granted.elapsed();
         waiter.release()?;
+        // A takeover within half the lease is too early to be an expiry.
         return if held < lease / 2 { Err(Error::NoExclusion) } else { Ok(Expiry::Fixed) };
     }
     holder.pause();

@@ -7,7 +7,8 @@ use fencepost_models::harness::run::RunOutput;
 
 use crate::control::Expiry;
 
-/// Returns `true` if a holder resumed after its lease. Only slow waiters can then prevent a double holder.
+/// Returns `true` if a holder resumed after its lease. Only slow waiters can then prevent a double holder, so a row
+/// without one is inconclusive.
 pub(crate) fn has_outlived_lease(run: &RunOutput, expiry: Expiry) -> bool {
     let node_of = |worker: WorkerId| run.header.workers[worker.0 as usize].node;
     // The latest possible start of each holder's current lease.
@@ -18,6 +19,7 @@ pub(crate) fn has_outlived_lease(run: &RunOutput, expiry: Expiry) -> bool {
             Event::Invoke(op) if op.f == F::Release => _ = started_ns.remove(&node_of(op.worker)),
             Event::Cease(cease) => _ = started_ns.remove(&node_of(cease.worker)),
             Event::Nemesis(Nemesis::Restart { node }) => _ = started_ns.remove(node),
+            // A client that renews may have done so just before its pause.
             Event::Nemesis(Nemesis::Stop { node, .. }) if expiry == Expiry::Renewed => {
                 started_ns.entry(*node).and_modify(|ns| *ns = entry.time_ns);
             }

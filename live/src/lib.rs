@@ -3,8 +3,12 @@
 //! A [`Plan`] scales a scenario for one [`Subject`]. [`Plan::control`] tests the client without faults, and
 //! a [`Batch`] records the runs and checks their histories like those of a simulation.
 
-// The layers, from the bottom: process, intercept, wire, tap, proxy, server and adapter; subject and plan; testbed; control and
-// run; measure, audit and job.
+// The layers, from the bottom:
+//   1. process, intercept, wire, tap, proxy, server and adapter
+//   2. subject and plan
+//   3. testbed
+//   4. control and run
+//   5. measure, audit and job
 pub mod adapter;
 mod audit;
 mod control;

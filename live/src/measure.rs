@@ -38,6 +38,7 @@ pub struct Batch<'a> {
     rows: Vec<Row>,
     first_seed: u64,
     seeds: u64,
+    /// The number of runs at a time.
     parallel: usize,
     /// The time after which no further seed starts, unless the seeds were given.
     cutoff: Option<Duration>,
@@ -47,10 +48,16 @@ pub struct Batch<'a> {
 struct Queue<'a> {
     started: Instant,
     next: AtomicU64,
-    finished: Mutex<Vec<(Row, u64, Recording)>>,
+    finished: Mutex<Vec<FinishedRun>>,
     error: OnceLock<process::Error>,
     stop: Option<&'a AtomicBool>,
     progress: &'a (dyn Fn() + Sync),
+}
+
+struct FinishedRun {
+    row: Row,
+    seed: u64,
+    recording: Recording,
 }
 
 impl Queue<'_> {
@@ -80,24 +87,19 @@ impl<'a> Batch<'a> {
     ) -> Result<Self, Error> {
         let (scenario, selection) = plan.select(control.lock(plan.subject.model()))?;
         let rows: Vec<Row> = selection.rows.iter().map(|(row, _)| *row).collect();
-        let is_light = match plan.subject.server {
-            None | Some(Kind::Redis | Kind::Valkey) => true,
-            Some(Kind::Redlock) => false,
-            Some(_) => plan.shares_servers(),
-        };
-        let clients_per_processor = if is_light { 12 } else { 6 };
-        let parallel =
-            parallel.unwrap_or((processors.min(4) * clients_per_processor / plan.clients()).max(1));
-        let each: Vec<Duration> =
+        let parallel = parallel.unwrap_or(default_parallelism(plan, processors));
+        let run_times: Vec<Duration> =
             rows.iter().map(|row| expected_time(plan, &scenario.run_config(*row, 0))).collect();
-        let per_seed = each.iter().sum::<Duration>() / parallel as u32;
+        let per_seed = run_times.iter().sum::<Duration>() / parallel as u32;
         let remaining = BUDGET.saturating_sub(control.took);
-        let (seeds, cutoff) = match plan.filter.seed.or(plan.filter.seeds) {
-            Some(_) => (selection.rows[0].1, None),
-            None => (
-                (remaining.div_duration_f64(per_seed) as u64).clamp(1, SEEDS_MAX),
-                Some(remaining.saturating_sub(each.into_iter().fold(per_seed, Duration::max))),
-            ),
+        let (seeds, cutoff) = if plan.filter.seed.or(plan.filter.seeds).is_some() {
+            let (_, seeds) = selection.rows[0];
+            (seeds, None)
+        } else {
+            let seeds = (remaining.div_duration_f64(per_seed) as u64).clamp(1, SEEDS_MAX);
+            // The last seed must start early enough for its runs to end within the budget.
+            let last_seed_takes = run_times.into_iter().fold(per_seed, Duration::max);
+            (seeds, Some(remaining.saturating_sub(last_seed_takes)))
         };
         let parallel = (seeds * rows.len() as u64).min(parallel as u64) as usize;
         Ok(Batch { plan, control, scenario, rows, first_seed: selection.first_seed, seeds, parallel, cutoff })
@@ -124,12 +126,12 @@ impl<'a> Batch<'a> {
         let queue = Queue { started: Instant::now(), next, finished, error, stop: options.stop, progress };
         queue.report(self.record_all(&queue));
         let mut runs = std::mem::take(&mut *lock(&queue.finished));
-        runs.sort_by_key(|(_, seed, _)| *seed);
+        runs.sort_by_key(|run| run.seed);
 
         let mut results =
             Results { rows: Vec::new(), first_seed: self.first_seed, interrupted: queue.is_cancelled() };
         for &row in &self.rows {
-            let own = runs.iter().filter(|it| it.0 == row).map(|(_, seed, run)| (*seed, &run.output));
+            let own = runs.iter().filter(|run| run.row == row).map(|run| (run.seed, &run.recording.output));
             let mut result = RowResult::of_recorded(&self.scenario, row, own.clone())?;
             if own.into_iter().any(|(_, run)| has_outlived_lease(run, self.control.expiry)) {
                 result.record_expired_lease();
@@ -139,19 +141,20 @@ impl<'a> Batch<'a> {
         results.rows.retain(|row| row.seeds > 0);
 
         let mut measurement = notes::describe(self.plan, &self.control);
-        measurement.notes.extend(notes::overload(self.plan, runs.iter().map(|it| it.2.lag)));
-        measurement.notes.extend(notes::removals(runs.iter().map(|it| &it.2.output)));
+        measurement.notes.extend(notes::overload(self.plan, runs.iter().map(|run| run.recording.lag)));
+        measurement.notes.extend(notes::removals(runs.iter().map(|run| &run.recording.output)));
         measurement.advice = notes::advice(self.plan, &self.control, &results);
         measurement.unobserved = UNOBSERVED;
-        measurement.adapter_errors = Errors::sum(runs.iter().map(|it| &it.2.errors));
+        measurement.adapter_errors = Errors::sum(runs.iter().map(|run| &run.recording.errors));
         measurement.error = queue.error.get().map(ToString::to_string);
-        measurement.runs = runs.into_iter().map(|(row, seed, run)| (row, seed, run.output)).collect();
+        measurement.runs = runs.into_iter().map(|run| (run.row, run.seed, run.recording.output)).collect();
         if self.plan.subject.is_shipped() && !results.interrupted {
             predict::compare(self.plan, &results, options, &mut measurement)?;
         }
         Ok((self.scenario, results, measurement))
     }
 
+    /// Records the runs on `parallel` threads, each with its own pool of adapters.
     fn record_all(&self, queue: &Queue<'_>) -> process::Result<()> {
         let (plan, clients) = (self.plan, self.plan.clients());
         let shared = if plan.shares_servers() { start_servers(plan, clients * self.parallel)? } else { None };
@@ -159,7 +162,7 @@ impl<'a> Batch<'a> {
         let pools: Vec<Pool> = (0..self.parallel).map(|slot| Pool::new(clients, slot * stride)).collect();
         let all_started = Barrier::new(pools.len());
         let work = |pool| {
-            // Starting the interpreters would distort the first runs.
+            // Starting the interpreters would distort the first runs, so the adapters start in advance.
             if plan.shares_servers() {
                 let testbed = Testbed::new(plan, shared.as_ref(), pool, plan.control_lease());
                 queue.report(testbed.connect_all(clients).map(drop));
@@ -173,6 +176,7 @@ impl<'a> Batch<'a> {
         Ok(())
     }
 
+    /// Records runs one after the other until the queue ends. Without `shared` servers, each run starts its own.
     fn record_some(&self, queue: &Queue<'_>, shared: Option<&Cluster>, pool: &Pool) -> process::Result<()> {
         while let Some((row, seed)) = self.next_run(queue) {
             let config = self.scenario.run_config(row, seed);
@@ -181,13 +185,15 @@ impl<'a> Batch<'a> {
             if let Some(recording) =
                 run::record(&testbed, &config, self.control.expiry, &|| queue.is_cancelled())?
             {
-                lock(&queue.finished).push((row, seed, recording));
+                lock(&queue.finished).push(FinishedRun { row, seed, recording });
                 (queue.progress)();
             }
         }
         Ok(())
     }
 
+    /// Takes the row and seed of the next run. After the cutoff, the current seed is still finished, so that all
+    /// rows have the same seeds, and at least one.
     fn next_run(&self, queue: &Queue<'_>) -> Option<(Row, u64)> {
         let rows = self.rows.len() as u64;
         let is_late = self.cutoff.is_some_and(|cutoff| queue.started.elapsed() > cutoff);
@@ -200,7 +206,18 @@ impl<'a> Batch<'a> {
     }
 }
 
-/// Estimates the duration of a run: the start of its processes, its jobs in sequence, and a stall.
+/// Returns the number of runs at a time if the user gives none. Heavier servers halve it.
+fn default_parallelism(plan: &Plan, processors: usize) -> usize {
+    let is_light = match plan.subject.server {
+        None | Some(Kind::Redis | Kind::Valkey) => true,
+        Some(Kind::Redlock) => false,
+        Some(_) => plan.shares_servers(),
+    };
+    let clients_per_processor = if is_light { 12 } else { 6 };
+    (processors.min(4) * clients_per_processor / plan.clients()).max(1)
+}
+
+/// Estimates the duration of a run: the start of its processes, its jobs in sequence, and a stall of one lease.
 fn expected_time(plan: &Plan, config: &RunConfig) -> Duration {
     let starts_slowly = !plan.shares_servers()
         && (plan.subject.uses_postgres()

@@ -14,6 +14,7 @@ use crate::control::{Control, Expiry};
 use crate::plan::{Plan, is_at_stream};
 use crate::server::{Kind, Persistence};
 
+/// Returns a measurement without runs, whose notes state the subject, the scale and the control's result.
 pub(crate) fn describe(plan: &Plan, control: &Control) -> Measurement {
     let client = control.library.clone().unwrap_or_else(|| plan.subject.name().to_owned());
     let server = control.server.as_ref().map(|version| format!("{version}{}", topology(plan)));
@@ -49,9 +50,12 @@ pub(crate) fn overload(plan: &Plan, lags: impl Iterator<Item = Duration>) -> Opt
 
 /// Reports the locks that a client was seen to take away from another.
 pub(crate) fn removals<'a>(runs: impl Iterator<Item = &'a RunOutput>) -> Option<String> {
-    let (all, affected) = runs.fold((0, 0), |(all, affected), run| {
-        (all + 1, affected + u64::from(run.entries.iter().any(|it| matches!(it.event, Event::End(_)))))
-    });
+    let (mut all, mut affected) = (0, 0);
+    for run in runs {
+        all += 1;
+        // In a live history, an `end` always records a removal.
+        affected += u64::from(run.entries.iter().any(|entry| matches!(entry.event, Event::End(_))));
+    }
     (affected > 0).then(|| {
         format!(
             "Seen on the server: in {affected} of {all} runs, a client removed another client's lock. \
@@ -67,8 +71,9 @@ pub(crate) fn advice(plan: &Plan, control: &Control, results: &Results) -> Optio
         && !results.interrupted
         && results.rows.iter().all(|row| row.exclusion() == Verdict::Pass)
     {
-        let tenths = if control.expiry == Expiry::Fixed { 7 } else { 20 };
-        let work_ns = plan.scale.from_ns / 10 * tenths;
+        // The suggested job takes 0.7 leases, which a lock without renewal outlasts, or else two.
+        let lease_tenths = if control.expiry == Expiry::Fixed { 7 } else { 20 };
+        let work_ns = plan.scale.from_ns / 10 * lease_tenths;
         return (plan.unscaled.parameters.work().low < work_ns).then(|| {
             format!(
                 "The fault may have missed: a lost lock shows only if a waiter takes it before \
@@ -78,7 +83,7 @@ pub(crate) fn advice(plan: &Plan, control: &Control, results: &Results) -> Optio
         });
     }
     let pauses_client =
-        faults.iter().any(|it| matches!(it.what, FaultKind::Pause { .. }) && is_client(&it.target));
+        faults.iter().any(|fault| matches!(fault.what, FaultKind::Pause { .. }) && is_client(&fault.target));
     let blames_client = results.rows.iter().any(|row| row.blamed_seeds(Party::Client) > 0);
     (pauses_client && blames_client && !control.can_check).then(|| {
         "The client is blamed for writing without a check, but a check is no fix: a pause can follow \
@@ -124,13 +129,17 @@ fn behaviour(control: &Control) -> String {
     format!("Control without faults passed: {expiry}, {check}, {token}.{doubt}")
 }
 
+/// Lists the parts of the plan that a real run can only imitate, each with its method.
 fn emulated(plan: &Plan) -> Vec<String> {
     let (subject, faults) = (&plan.subject, &plan.scenario.faults);
-    let loses_power =
-        |client| faults.iter().any(|it| it.what == FaultKind::PowerOff && is_client(&it.target) == client);
+    let loses_power = |is_of_client| {
+        faults
+            .iter()
+            .any(|fault| fault.what == FaultKind::PowerOff && is_client(&fault.target) == is_of_client)
+    };
     let config = plan.server_config(0);
-    let truncates =
-        subject.uses_redis() && config.as_ref().is_some_and(|it| it.persistence == Persistence::EverySec);
+    let truncates = subject.uses_redis()
+        && config.as_ref().is_some_and(|config| config.persistence == Persistence::EverySec);
     let all = [
         (
             loses_power(false) && truncates,
@@ -142,7 +151,7 @@ fn emulated(plan: &Plan) -> Vec<String> {
         ),
         (loses_power(true), "a client's power loss, by SIGSTOP until its restart"),
         (faults.iter().any(is_at_stream), "the unreplicated write, by cutting replication just before it"),
-        (config.is_some_and(|it| it.clock_steps), "the clock step, by libfaketime"),
+        (config.is_some_and(|config| config.clock_steps), "the clock step, by libfaketime"),
         (
             subject.server == Some(Kind::PostgresStandby),
             "Patroni, by promoting the standby of a dead or paused primary",

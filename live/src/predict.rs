@@ -1,4 +1,4 @@
-//! Simulates the rows that were measured.
+//! Simulates the rows that were measured on real servers, and compares the model's rates with the real ones.
 
 use fencepost_models::catalogue::{self, Library, behaviour};
 use fencepost_scenarios::fault::Template;
@@ -33,7 +33,7 @@ pub(crate) fn compare(
         ));
         return Ok(());
     }
-    let rows: Vec<_> = real.rows.iter().map(|it| (Row { lock: model, ..it.row }, SEEDS)).collect();
+    let rows: Vec<_> = real.rows.iter().map(|result| (Row { lock: model, ..result.row }, SEEDS)).collect();
     let simulate = |scenario: &Scenario, rows: &[(Row, u64)]| {
         run_scenario(
             &as_shipped(scenario, driver),
@@ -57,6 +57,7 @@ pub(crate) fn compare(
             .notes
             .push(format!("The model is {} without renewal or deadline check{times}.", model.name));
     }
+    // This compares the model with itself: at the scaled times, and at the scenario's own.
     let [Comparison { real: scaled, model: full, agrees, .. }, _] =
         predicted.rows[0].compared_with(&unscaled.rows[0]);
     if !agrees && scaled.hits < full.hits {
@@ -74,10 +75,10 @@ pub(crate) fn compare(
 fn as_shipped(scenario: &Scenario, driver: &[(&'static str, &'static str)]) -> Scenario {
     let model = scenario.locks[0];
     let safeguards =
-        [behaviour::RENEW, behaviour::DEADLINE_CHECK, behaviour::TOKENS].map(|it| (it.name, "off"));
+        [behaviour::RENEW, behaviour::DEADLINE_CHECK, behaviour::TOKENS].map(|setting| (setting.name, "off"));
     let settings = if Library::of(model).is_some() { driver } else { &safeguards };
     let parsed = |&(name, value)| Some((name, quantity::parse(parameters::known(name)?.kind, value).ok()?));
-    let values: Vec<_> = settings.iter().map(|it| parsed(it).expect("a valid parameter")).collect();
+    let values: Vec<_> = settings.iter().map(|setting| parsed(setting).expect("a valid parameter")).collect();
     scenario.rescaled(model, &values, &Vec::from_iter(scenario.faults.iter().map(as_injected)), |span| span)
 }
 

@@ -42,6 +42,7 @@ struct State {
     child: Child,
     /// `None` once the child is reaped, after which its ID may belong to another process.
     watchdog: Option<Watchdog>,
+    /// The process groups that are stopped, with the child's first. It is empty unless the child is paused.
     stopped_groups: Vec<u32>,
     /// The processes that are known not to descend from the child.
     unrelated: BTreeSet<u32>,
@@ -65,6 +66,7 @@ impl Process {
         Ok(Self { name: name.to_owned(), tail, state: Mutex::new(state) })
     }
 
+    /// Stops the child and its descendants with SIGSTOP.
     pub(crate) fn pause(&self) {
         lock(&self.state).stop();
     }
@@ -147,6 +149,7 @@ impl State {
         }
     }
 
+    /// Stops the processes first, which lists their groups, and then kills the child's own group last.
     fn kill(&mut self) {
         self.stop();
         let Some(watchdog) = self.watchdog.take() else { return };
@@ -194,7 +197,7 @@ pub(crate) fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<>
     directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path())
 }
 
-/// Returns `true` as soon as `is_done` does, or `false` after `timeout`.
+/// Returns `true` as soon as `is_done` does, or `false` after `timeout`. The interval grows with the time waited.
 pub(crate) fn poll(timeout: Duration, mut is_done: impl FnMut() -> bool) -> bool {
     let start = Instant::now();
     while !is_done() {

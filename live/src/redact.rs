@@ -17,14 +17,17 @@ pub(crate) fn learn_job(job: &Job, secrets: &mut Secrets) {
         .iter()
         .filter_map(|step| if let Preparation::Request(_, request) = step { Some(request) } else { None });
     steps.chain(&job.request).chain(&job.rival_request).for_each(|request| learn_request(request, secrets));
+    // The list of texts is made for redaction, so it needs a mutable copy.
     job_texts(&mut job.clone()).into_iter().for_each(|text| secrets.learn(text));
 }
 
+/// Learns the secrets in the path, headers and body of a request.
 pub(crate) fn learn_request(request: &Trigger, secrets: &mut Secrets) {
     learn_headers(&request.headers, secrets);
     request_texts(&mut request.clone()).for_each(|text| secrets.learn(text));
 }
 
+/// Learns the secrets in the body and headers of a response. Every cookie's value is treated like a password.
 pub(crate) fn learn_response(response: &Parsed, secrets: &mut Secrets) {
     secrets.learn(&response.text);
     let lines = Vec::from_iter(response.headers.iter().map(|(name, value)| format!("{name}: {value}")));
@@ -33,10 +36,11 @@ pub(crate) fn learn_response(response: &Parsed, secrets: &mut Secrets) {
     response.cookies().for_each(|(_, value)| secrets.learn_field("password", value));
 }
 
+/// Learns each `name: value` header as a setting.
 fn learn_headers(lines: &[String], secrets: &mut Secrets) {
     let headers = lines.iter().filter_map(|header| header.split_once(':'));
-    // The scheme of `Authorization` is no secret, so that header is read as text.
     let headers = headers.map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned()));
+    // A value with a space, such as `Bearer …`, is only read as text, because its scheme is no secret.
     secrets.learn_settings(&Vec::from_iter(headers.filter(|(_, value)| !value.contains(' '))));
 }
 

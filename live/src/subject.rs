@@ -23,10 +23,12 @@ impl Subject {
     /// # Errors
     /// Fails if there is no such adapter, or if it does not support the server.
     pub fn library(name: &str, server: Option<&str>) -> Result<Subject, Error> {
-        let script = SHIPPED.iter().find(|it| it.name == name).map(|it| (Launch::Shipped(it), it.servers));
-        let Some((launch, servers)) =
-            script.or(Module::named(name).map(|it| (Launch::Module(it), it.servers)))
-        else {
+        let script = SHIPPED
+            .iter()
+            .find(|shipped| shipped.name == name)
+            .map(|shipped| (Launch::Shipped(shipped), shipped.servers));
+        let module = Module::named(name).map(|module| (Launch::Module(module), module.servers));
+        let Some((launch, servers)) = script.or(module) else {
             if let Some(other) = adapter_for(name) {
                 return Err(Error::Refused(format!(
                     "{name} is only a model\nthe nearest configuration with an adapter is --library {other}"
@@ -91,8 +93,10 @@ impl Subject {
         });
         let general = general.expect("the lock is built in");
         let own = catalogue::library(self.name()).map(|library| &library.lock);
-        let placed =
-            own.zip(general.profile().deployment).and_then(|(own, it)| catalogue::place(own, it.name));
+        // The library's model, moved to the deployment that is started, as in `redisson@cluster`.
+        let placed = own
+            .zip(general.profile().deployment)
+            .and_then(|(own, deployment)| catalogue::place(own, deployment.name));
         placed.or(own).filter(|own| own.family == general.family).unwrap_or(general)
     }
 
@@ -130,6 +134,7 @@ impl Subject {
     }
 }
 
+/// Parses a value of `--server`, where `none` is `None`.
 fn server_named(name: &str) -> Result<Option<Kind>, Error> {
     let kinds = || Kind::ALL.into_iter().chain([Kind::ZooKeeper]);
     let kind = kinds().find(|kind| kind.name() == name);
@@ -140,7 +145,8 @@ fn server_named(name: &str) -> Result<Option<Kind>, Error> {
     Ok(kind)
 }
 
+/// Returns the message for a name that is not among `all`.
 fn unknown(what: &str, name: &str, all: Vec<&str>) -> String {
-    let nearest = did_you_mean(name, all.iter().copied()).map(|it| format!(": {it}")).unwrap_or_default();
+    let nearest = did_you_mean(name, all.iter().copied()).map(|hint| format!(": {hint}")).unwrap_or_default();
     format!("there is no {what} `{name}`{nearest}\navailable: {}", all.join(", "))
 }

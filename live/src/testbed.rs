@@ -55,9 +55,9 @@ pub(crate) fn cancellable<T: Send>(
         let worker = scope.spawn(work);
         while !worker.is_finished() {
             if is_cancelled() {
-                pools
-                    .iter()
-                    .for_each(|pool| (0..pool.adapters.len()).for_each(|client| pool.discard(client)));
+                for pool in pools {
+                    (0..pool.adapters.len()).for_each(|client| pool.discard(client));
+                }
             }
             thread::sleep(POLL);
         }
@@ -70,6 +70,7 @@ pub(crate) struct Testbed<'a> {
     pub(crate) plan: &'a Plan,
     pub(crate) cluster: Option<&'a Cluster>,
     pub(crate) pool: &'a Pool,
+    /// The name of the lock.
     pub(crate) lock: String,
     lease: Duration,
 }
@@ -84,7 +85,10 @@ impl<'a> Testbed<'a> {
         let adapter = self.pool.adapter(client, &self.plan.subject.launch)?;
         let ready = adapter.setup(&Setup {
             server: self.plan.subject.server,
-            endpoints: self.cluster.map(|it| it.endpoints(self.pool.offset + client)).unwrap_or_default(),
+            endpoints: self
+                .cluster
+                .map(|cluster| cluster.endpoints(self.pool.offset + client))
+                .unwrap_or_default(),
             client,
             lock: self.lock.clone(),
             lease: self.lease,
@@ -102,7 +106,7 @@ impl<'a> Testbed<'a> {
     }
 
     pub(crate) fn connect_all(&self, clients: usize) -> Result<Vec<Arc<Adapter>>> {
-        (0..clients).map(|client| Ok(self.connect(client)?.0)).collect()
+        (0..clients).map(|client| self.connect(client).map(|(adapter, _)| adapter)).collect()
     }
 }
 

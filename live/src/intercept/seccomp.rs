@@ -24,7 +24,7 @@ pub(super) fn is_native(call: &seccomp_data) -> bool {
     call.arch == ARCHITECTURE && call.nr.cast_unsigned() < X32_CALLS
 }
 
-/// Returns a BPF program that suspends each call that can name an address.
+/// Returns a BPF program that suspends each call that can name an address, and each call of another architecture.
 fn filter() -> Vec<sock_filter> {
     let instruction = |code: u32, k: u32, jt, jf| sock_filter { code: code as u16, jt, jf, k };
     let load = |offset: usize| instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, offset as u32, 0, 0);
@@ -41,7 +41,7 @@ fn filter() -> Vec<sock_filter> {
     for call in [libc::SYS_connect, libc::SYS_bind, libc::SYS_sendmsg, libc::SYS_sendmmsg] {
         program.extend(finish_if(libc::BPF_JEQ, call as u32, suspend));
     }
-    // A ring connects without a system call. Runtimes fall back to ordinary calls if the kernel has none.
+    // An io_uring connects without a system call. Runtimes fall back to ordinary calls if the kernel has none.
     let missing = libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32;
     program.extend(finish_if(libc::BPF_JEQ, libc::SYS_io_uring_setup as u32, missing));
     // Every `send` is a `sendto` whose last argument, the length of the address, is 0.

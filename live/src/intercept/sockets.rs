@@ -93,12 +93,14 @@ pub(crate) fn candidates_at(address: &Address) -> Vec<Candidate> {
     let processes = || entries(Path::new("/proc")).filter(|process| process.join("comm").exists());
     let has_socket = |process: &Path, inode: u64| {
         let link = PathBuf::from(format!("socket:[{inode}]"));
-        entries(&process.join("fd")).any(|descriptor| fs::read_link(descriptor).is_ok_and(|it| it == link))
+        entries(&process.join("fd"))
+            .any(|descriptor| fs::read_link(descriptor).is_ok_and(|target| target == link))
     };
     let owner = |process: PathBuf| Candidate { program: program(&process), has_address: true };
     let mut candidates = Vec::new();
     match address {
         Address::Unix(path) => {
+            // A bound path can be relative to its owner's directory, so sockets are first selected by file name.
             let is_alike = |bound: &str| Path::new(bound).file_name() == Path::new(path).file_name();
             for (inode, bound) in unix_sockets().into_iter().filter(|(_, bound)| is_alike(bound)) {
                 let is_owner = |process: &PathBuf| {
@@ -160,6 +162,7 @@ pub(crate) fn canonical(path: &Path) -> String {
     path.canonicalize().ok().or_else(in_parent).as_deref().unwrap_or(path).display().to_string()
 }
 
+/// Returns the real user ID of a process's directory in `/proc`.
 fn user_of(process: &Path) -> Option<u32> {
     let status = fs::read_to_string(process.join("status")).ok()?;
     status.lines().find_map(|line| line.strip_prefix("Uid:"))?.split_whitespace().next()?.parse().ok()

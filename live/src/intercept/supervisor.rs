@@ -20,9 +20,10 @@ use crate::process::background;
 /// The most messages that the kernel sends in one call, `UIO_MAXIOV`.
 const MESSAGES_MAX: u64 = 1024;
 
+/// Installs the filter in the interceptor's thread, starts the threads that decide its calls, and tests the result.
 pub(super) fn start(interceptor: &Interceptor, policy: Arc<dyn Policy>) -> Result<(), Unwatchable> {
     let listener =
-        Arc::new(interceptor.run(Listener::install)?.map_err(|error| refusal(&error, &release()))?);
+        Arc::new(interceptor.run(Listener::install)?.map_err(|error| refusal(&error, &kernel_release()))?);
     // A signal can interrupt a call that has not been received, and Python takes an interrupted `connect` for
     // one in progress. No call may therefore wait for the decision about another, which can take a name lookup.
     let (receiver, (received, calls)) = (Arc::clone(&listener), mpsc::channel());
@@ -47,7 +48,7 @@ pub(super) fn start(interceptor: &Interceptor, policy: Arc<dyn Policy>) -> Resul
 fn probe() -> Result<(), Unwatchable> {
     UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).map_err(|error| match error.raw_os_error() {
         Some(libc::ENOSYS) => Unwatchable {
-            reason: format!("Linux {} cannot continue a suspended call", release()),
+            reason: format!("Linux {} cannot continue a suspended call", kernel_release()),
             remedy: Some("run the audit on Linux 5.5 or newer"),
         },
         _ => Unwatchable { reason: format!("a watched call fails: {error}"), remedy: None },
@@ -65,7 +66,7 @@ fn probe() -> Result<(), Unwatchable> {
 }
 
 /// Returns the version that the kernel reports.
-fn release() -> String {
+fn kernel_release() -> String {
     fs::read_to_string("/proc/sys/kernel/osrelease")
         .map_or("unknown".to_owned(), |text| text.trim().to_owned())
 }
@@ -94,6 +95,7 @@ fn refusal(error: &io::Error, release: &str) -> Unwatchable {
     Unwatchable { reason, remedy }
 }
 
+/// Names the kind of program if it needs privileges that the watched thread's `no_new_privs` flag denies it.
 pub(super) fn denied_privileges(interceptor: &Interceptor, program: &Path) -> Option<&'static str> {
     // Root has nothing to gain, and a flag that the audit has inherited is not the watch's doing.
     let user = rustix::process::geteuid();
@@ -129,9 +131,9 @@ fn decide(listener: &Listener, call: &seccomp_notif, policy: &dyn Policy) -> Opt
     for address in addresses.iter().filter_map(|bytes| decode(bytes, call.pid)) {
         let usage = match (i64::from(call.data.nr), is_udp(&socket)) {
             (libc::SYS_bind, _) => {
-                fs::metadata(&socket)
-                    .into_iter()
-                    .for_each(|file| policy.record_bind(file.ino(), address.clone()));
+                if let Ok(file) = fs::metadata(&socket) {
+                    policy.record_bind(file.ino(), address);
+                }
                 continue;
             }
             (_, false) => Usage::Connection,
@@ -145,12 +147,14 @@ fn decide(listener: &Listener, call: &seccomp_notif, policy: &dyn Policy) -> Opt
     None
 }
 
+/// Takes the path of a descriptor in `/proc`.
 fn is_udp(socket: &str) -> bool {
     let mut protocol = [0; 32];
     rustix::fs::getxattr(socket, "system.sockprotoname", &mut protocol).is_ok()
         && protocol.starts_with(b"UDP")
 }
 
+/// The memory of another process.
 struct Memory(File);
 
 impl Memory {
@@ -209,6 +213,7 @@ fn decode(bytes: &[u8], caller: u32) -> Option<Address> {
         (libc::AF_UNIX, [0, name @ ..]) => {
             Some(Address::Unix(format!("@{}", String::from_utf8_lossy(name).trim_end_matches('\0'))))
         }
+        // A path is resolved as the caller would resolve it, not as this process would.
         (libc::AF_UNIX, [_, ..]) => {
             let path = String::from_utf8_lossy(rest.split(|byte| *byte == 0).next()?);
             let path = path.replacen("/proc/self/", &format!("/proc/{caller}/"), 1);

@@ -1,4 +1,5 @@
-//! Finds descendants that have left a child's process group, as PostgreSQL's backends do.
+//! Reads the process table to find a child's descendants, including those that have left its process group, as
+//! PostgreSQL's backends do.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -16,10 +17,12 @@ pub(crate) enum Signal {
     Urgent,
 }
 
+/// A process or a thread.
 struct Entry {
     id: u32,
     parent: u32,
     group: u32,
+    /// Whether it is running, or waiting for a processor or a disk.
     is_runnable: bool,
 }
 
@@ -28,7 +31,7 @@ pub(super) fn descending_from(group: u32) -> Vec<u32> {
     descendants_in(&process_table(), group)
 }
 
-/// Returns the processes of those groups.
+/// Returns the processes of the groups that [`descending_from`] returns.
 pub(super) fn members_of(group: u32) -> Vec<u32> {
     let table = process_table();
     let groups = descendants_in(&table, group);
@@ -82,7 +85,7 @@ fn has_runnable_thread(id: u32) -> bool {
 pub(crate) fn kill_marked(entry: &str) {
     for process in read_proc() {
         let environment = fs::read(format!("/proc/{}/environ", process.id)).unwrap_or_default();
-        if String::from_utf8_lossy(&environment).split('\0').any(|it| it == entry) {
+        if String::from_utf8_lossy(&environment).split('\0').any(|variable| variable == entry) {
             super::os::signal_group(process.group, Signal::Kill);
         }
     }
@@ -110,7 +113,9 @@ fn read_stat(directory: &Path) -> Option<Entry> {
     // The fields that matter come first, after a name of at most 64 bytes.
     let mut stat = [0; 128];
     let length = fs::File::open(directory.join("stat")).ok()?.read(&mut stat).ok()?;
-    parse(id, String::from_utf8_lossy(&stat[..length]).rsplit_once(')')?.1)
+    let stat = String::from_utf8_lossy(&stat[..length]);
+    let (_, after_name) = stat.rsplit_once(')')?;
+    parse(id, after_name)
 }
 
 fn run_ps() -> Vec<Entry> {
@@ -121,7 +126,7 @@ fn run_ps() -> Vec<Entry> {
     rows.filter_map(|(id, fields)| parse(id.parse().ok()?, fields)).collect()
 }
 
-/// Parses the state, the parent and the group.
+/// Parses the state, the parent and the group. Returns `None` for a zombie.
 fn parse(id: u32, fields: &str) -> Option<Entry> {
     let mut fields = fields.split_whitespace();
     let is_runnable = fields.next().filter(|state| !state.starts_with('Z'))?.starts_with(['R', 'D']);

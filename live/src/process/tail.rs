@@ -64,9 +64,11 @@ impl Tail {
         poll(Duration::from_secs(2), || lock(&self.0).has_ended);
     }
 
+    /// Returns the end of the output for an error message, with its secrets masked.
     pub(crate) fn last_lines(&self) -> Vec<String> {
         // Colours would show as stray characters, and separate a secret from its name.
         let text = anstream::adapter::strip_str(&self.text()).to_string();
+        // Masked before the lines are selected, because a secret's label can precede them.
         let text = Secrets::redact_multiline(&text);
         let lines: Vec<_> = text.lines().filter(|line| !line.trim().is_empty()).collect();
         lines[lines.len().saturating_sub(SHOWN_LINES)..].iter().copied().map(printable).collect()

@@ -1,4 +1,7 @@
-//! The liveness failures that a scenario file or a requirement provides for. Any other one fails the command.
+//! Decides which liveness failures a scenario file or a requirement accepts. Any other one fails the command.
+//!
+//! A file that expects `stuck_runs` to be above zero, for example, exists to show a stuck lock, which is then no
+//! failure.
 
 use crate::definition::expectation::{Check, Count, Measure, Property};
 use crate::definition::reproduction::counts_failures;
@@ -18,7 +21,7 @@ impl Accepted {
     /// Returns the failures that a file announces, by expecting a count of them or of their effects to be above zero.
     /// A row that is expected to be unsafe may also stall, but a stuck lock must always be announced.
     pub fn by_file(scenario: &Scenario, row: Row) -> Accepted {
-        let checks = scenario.expectations_of(row).flat_map(|it| &it.checks);
+        let checks = scenario.expectations_of(row).flat_map(|expectation| &expectation.checks);
         let counts = checks.filter_map(|check| match check {
             Check::Count(count, comparison) if counts_failures(*count) => {
                 Some((Subject::Count(*count), *comparison))
@@ -27,13 +30,16 @@ impl Accepted {
         });
         let measures =
             scenario.bounds_of(row).map(|(measure, comparison)| (Subject::Measure(measure), comparison));
-        let expected =
-            Vec::from_iter(counts.chain(measures).filter(|(_, it)| !it.holds(0)).map(|(it, _)| it));
-        let is_unsafe = expected.iter().any(|it| it.property() == Property::Safety);
+        // A comparison that zero does not satisfy expects its subject to occur.
+        let expected: Vec<Subject> = (counts.chain(measures))
+            .filter(|(_, comparison)| !comparison.holds(0))
+            .map(|(subject, _)| subject)
+            .collect();
+        let is_unsafe = expected.iter().any(|subject| subject.property() == Property::Safety);
         Accepted::by(expected.into_iter()).max(if is_unsafe { Accepted::Delays } else { Accepted::Nothing })
     }
 
-    /// Returns the failures that a limit above zero on any of these provides for.
+    /// Returns the failures that a limit above zero on any of these subjects accepts.
     pub fn by(subjects: impl Iterator<Item = Subject>) -> Accepted {
         let accepted = subjects.map(|subject| match subject {
             Subject::Measure(Measure::StuckRuns)

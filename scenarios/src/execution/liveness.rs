@@ -2,22 +2,28 @@
 //!
 //! A run fails if the lock does not serve its clients although no fault prevents it. An outage that a fault or the
 //! allowance accounts for is healthy, and so is a tick that a client skips because the lock is held.
+//!
+//! An *outage* is a period in which a running client wants the lock and none believes that it holds it. The *allowance*
+//! is the time that a working lock may take to pass to the next client. [`Recovery`] lists the ways to fail.
 
 pub(crate) mod allowance;
-
-use std::collections::{BTreeMap, BTreeSet};
+pub(super) mod ending;
+mod stall;
 
 use fencepost_checker::Analysis;
 use fencepost_checker::analysis::Availability;
-use fencepost_checker::history::{EndCause, Entry, Event, F, GiveUpReason, Nemesis, NodeId, Op};
+use fencepost_checker::history::{Entry, Event, F, GiveUp, GiveUpReason, Op};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 use fencepost_models::workload::Pace;
 use fencepost_sim::RunEnd;
 
+use super::events::{is_acquired, is_fault, is_held_message, last, last_ns};
+use super::fired::last_activity_ns;
 use super::row::Verdict;
-use crate::execution::fired::last_activity_ns;
-use allowance::{allowance_ns, backoff_ns, idle_allowed_ns, longest_hold_ns, nanos, startup};
+use allowance::{allowance_ns, longest_hold_ns, nanos, startup};
+use ending::{end_of_work, is_unfinished, jobs_outstanding};
+use stall::{is_idle, is_long_outage};
 
 /// The state of a run after its faults healed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,45 +96,9 @@ impl Liveness {
                 Availability::of(&output.header, until_shutdown(&output.entries), 0).longest;
         }
         let allowance_ns = allowance_ns(config, output);
-
-        let last_ns = |is_one: fn(&Event) -> bool| {
-            output.entries.iter().rfind(|it| is_one(&it.event)).map(|it: &Entry| it.time_ns)
-        };
-        let progress_ns =
-            last_ns(|it| matches!(it, Event::Ok(Op { f: F::Write | F::Charge, .. }))).unwrap_or(0);
-        let gave_up_ns = last_ns(|it| matches!(it, Event::GiveUp(_)))
-            .filter(|&ns| ns > progress_ns && analysis.counts.jobs_given_up > 0);
-        let held_ns = last_ns(|it| matches!(it, Event::Nemesis(Nemesis::HoldMessage { .. })));
-        let delivered_ns = held_ns.map_or(0, |ns| ns.saturating_add(longest_hold_ns(config)));
-        let loaded_ns = startup(config, &output.header, &output.entries).map_or(0, |it| it.end);
-        let healed_ns = availability.healed_ns.map_or(u64::MAX, |ns| ns.max(delivered_ns).max(loaded_ns));
-        let healthy_ns = |from_ns: u64, to_ns: u64| to_ns.saturating_sub(from_ns.max(healed_ns));
-        let two_jobs_ns = nanos(2 * (*config.work.end() + config.tick_every));
-        // A failed tick is not retried, so a schedule can be over long before the run is.
-        let tried_until = |end_ns: u64| match config.workload.pace {
-            Pace::AtEachTick => last_ns(|it| matches!(it, Event::Ok(Op { f: F::Acquire, .. }))).unwrap_or(0),
-            _ => end_ns,
-        };
-        let recovery = match (availability.open, limit_ns.or(gave_up_ns)) {
-            (Some(open), _) if healthy_ns(open.from_ns, open.to_ns) > allowance_ns => Recovery::Stuck,
-            (_, Some(end_ns))
-                if healthy_ns(progress_ns, tried_until(end_ns)).saturating_sub(two_jobs_ns)
-                    > allowance_ns =>
-            {
-                Recovery::Livelock
-            }
-            _ if is_long_outage(config, output, &availability, allowance_ns) => Recovery::Stalled,
-            _ if is_idle(config, output, analysis, healed_ns, allowance_ns) => Recovery::Stalled,
-            _ if is_leaked(output, healed_ns, allowance_ns) => Recovery::Leaked,
-            (None, None) if output.end != RunEnd::Stopped => Recovery::Recovered,
-            _ => Recovery::Unknown,
-        };
+        let recovery = recovery(config, output, analysis, &availability, allowance_ns, limit_ns);
         let is_unfinished = is_unfinished(config, output, analysis, end);
-        let is_lower_bound = availability.open.is_some()
-            || analysis.counts.jobs_given_up > analysis.counts.jobs_unknown
-                && last_ns(|it| matches!(it, Event::GiveUp(it) if it.reason == GiveUpReason::NoAnswer))
-                    > last_ns(|it| matches!(it, Event::Ok(Op { f: F::Acquire, .. })))
-                && last_ns(|it| matches!(it, Event::Nemesis(_))).is_some();
+        let is_lower_bound = availability.open.is_some() || gave_up_after_fault(&output.entries, analysis);
         let work_end_ns = if has_work { analysis.end_ns } else { last_activity_ns(&output.entries) };
         Liveness { availability, recovery, allowance_ns, is_unfinished, is_lower_bound, work_end_ns }
     }
@@ -148,199 +118,112 @@ impl Liveness {
     }
 }
 
+/// Classifies a run by the first failure that applies. `limit_ns` is the time limit if clients still had work when it
+/// came, and otherwise `None`.
+fn recovery(
+    config: &RunConfig,
+    output: &RunOutput,
+    analysis: &Analysis,
+    availability: &Availability,
+    allowance_ns: u64,
+    limit_ns: Option<u64>,
+) -> Recovery {
+    let entries = &output.entries;
+    let healed_ns = healed_ns(config, output, availability);
+    // The part of a period for which no fault is an excuse.
+    let healthy_ns = |from_ns: u64, to_ns: u64| to_ns.saturating_sub(from_ns.max(healed_ns));
+    if availability.open.is_some_and(|open| healthy_ns(open.from_ns, open.to_ns) > allowance_ns) {
+        return Recovery::Stuck;
+    }
+
+    let is_written = |event: &Event| matches!(event, Event::Ok(Op { f: F::Write | F::Charge, .. }));
+    let progress_ns = last_ns(entries, is_written).unwrap_or(0);
+    let gave_up_ns = last_ns(entries, |event| matches!(event, Event::GiveUp(_)))
+        .filter(|&ns| ns > progress_ns && analysis.counts.jobs_given_up > 0);
+    // The time at which the clients stopped trying although they had work left.
+    let stopped_ns = limit_ns.or(gave_up_ns);
+    let two_jobs_ns = nanos(2 * (*config.work.end() + config.tick_every));
+    let is_livelock = stopped_ns.is_some_and(|stopped_ns| {
+        let tried_until_ns = match config.workload.pace {
+            // A failed tick is not retried, so a schedule can be over long before the run is.
+            Pace::AtEachTick => last_ns(entries, is_acquired).unwrap_or(0),
+            _ => stopped_ns,
+        };
+        healthy_ns(progress_ns, tried_until_ns).saturating_sub(two_jobs_ns) > allowance_ns
+    });
+
+    if is_livelock {
+        Recovery::Livelock
+    } else if is_long_outage(config, output, availability, allowance_ns)
+        || is_idle(config, output, analysis, healed_ns, allowance_ns)
+    {
+        Recovery::Stalled
+    } else if is_leaked(output, healed_ns, allowance_ns) {
+        Recovery::Leaked
+    } else if availability.open.is_none() && stopped_ns.is_none() && output.end != RunEnd::Stopped {
+        Recovery::Recovered
+    } else {
+        Recovery::Unknown
+    }
+}
+
+/// Returns the time from which no fault was active, or `u64::MAX` if one never healed. A held message and a server that
+/// is loading its data count as active faults, although the history alone does not show when they end.
+fn healed_ns(config: &RunConfig, output: &RunOutput, availability: &Availability) -> u64 {
+    let held_ns = last_ns(&output.entries, is_held_message);
+    let delivered_ns = held_ns.map_or(0, |ns| ns.saturating_add(longest_hold_ns(config)));
+    let loaded_ns = startup(config, &output.header, &output.entries).map_or(0, |loading| loading.end);
+    availability.healed_ns.map_or(u64::MAX, |ns| ns.max(delivered_ns).max(loaded_ns))
+}
+
+/// Returns `true` if, in a run with a fault, a client gave up for lack of a response and none obtained the lock after
+/// that. The outage then ended only because its waiter had left.
+fn gave_up_after_fault(entries: &[Entry], analysis: &Analysis) -> bool {
+    let is_timed_out =
+        |event: &Event| matches!(event, Event::GiveUp(GiveUp { reason: GiveUpReason::NoAnswer, .. }));
+    analysis.counts.jobs_given_up > analysis.counts.jobs_unknown
+        && last_ns(entries, is_timed_out) > last_ns(entries, is_acquired)
+        && last(entries, is_fault).is_some()
+}
+
 /// Drops the end of an election, in which the standbys take the lock only to find that no task is left.
 fn until_shutdown(entries: &[Entry]) -> &[Entry] {
-    let is_work = |it: &Entry| matches!(&it.event, Event::Ok(op) | Event::Info(op) if op.resource.is_some());
+    let is_work =
+        |entry: &Entry| matches!(&entry.event, Event::Ok(op) | Event::Info(op) if op.resource.is_some());
     entries.iter().rposition(is_work).map_or(entries, |last| &entries[..=last])
-}
-
-/// Returns the number of unfinished jobs, without the ticks that were skipped by design.
-fn jobs_outstanding(config: &RunConfig, analysis: &Analysis) -> u64 {
-    let skipped = if config.workload.pace == Pace::AtEachTick { analysis.counts.jobs_missed } else { 0 };
-    analysis.counts.jobs_unfinished.saturating_sub(skipped)
-}
-
-fn is_dead_at_end(output: &RunOutput, worker: NodeId) -> bool {
-    let is_dead = output.entries.iter().rev().find_map(|entry| match entry.event {
-        Event::Nemesis(Nemesis::Exit { node } | Nemesis::Kill { node } | Nemesis::PowerOff { node }) => {
-            (node == worker).then_some(true)
-        }
-        Event::Nemesis(Nemesis::Restart { node }) => (node == worker).then_some(false),
-        _ => None,
-    });
-    is_dead == Some(true)
-}
-
-/// Returns how the run ended for its clients. A server that keeps probing one that has died or given up reaches the time
-/// limit long after the others have finished.
-pub(crate) fn end_of_work(config: &RunConfig, output: &RunOutput) -> RunEnd {
-    if output.end != RunEnd::TimeLimit {
-        return output.end;
-    }
-    let between_jobs = *config.work.end() + config.tick_every + 32 * *config.retry.end();
-    let silent_from_ns = nanos(config.deadline(&output.entries).saturating_sub(2 * between_jobs));
-    let is_silent = |id: u32| {
-        let last = output.entries.iter().rev().find_map(|entry| match &entry.event {
-            Event::Invoke(op) if op.worker.0 == id => Some(u64::MAX),
-            Event::Ok(op) | Event::Fail(op) | Event::Info(op) if op.worker.0 == id => Some(entry.time_ns),
-            _ => None,
-        });
-        last.is_some_and(|ns| ns < silent_from_ns)
-    };
-    let workers = output.header.workers.iter().zip(0..);
-    let (dead, live): (Vec<_>, Vec<_>) = workers.partition(|(it, _)| is_dead_at_end(output, it.node));
-    let has_given_up = output.entries.iter().any(|it| matches!(it.event, Event::GiveUp(_)));
-    let is_over = live.iter().all(|(_, id)| is_silent(*id))
-        && (!dead.is_empty()
-            || has_given_up && live.iter().all(|(_, id)| has_no_job_left(config, output, *id)));
-    if is_over { RunEnd::Quiescent } else { output.end }
-}
-
-/// Returns `true` if each job of a client was written, may have been, or was given up by that client.
-fn has_no_job_left(config: &RunConfig, output: &RunOutput, worker: u32) -> bool {
-    let (mut written, mut given_up) = (BTreeMap::new(), BTreeSet::new());
-    for entry in &output.entries {
-        match &entry.event {
-            Event::Invoke(op @ Op { f: F::Write | F::Charge, job: Some(job), .. })
-                if config.workload.shares_jobs || op.worker.0 == worker =>
-            {
-                written.insert(op.op, *job);
-            }
-            Event::Fail(op) => _ = written.remove(&op.op),
-            Event::GiveUp(it) if it.worker.0 == worker => _ = given_up.insert(it.job),
-            _ => {}
-        }
-    }
-    // A client that gives up on a list leaves all of it to the others.
-    let has_left = config.workload.pace == Pace::FromAList && !given_up.is_empty();
-    given_up.extend(written.into_values());
-    has_left || given_up.len() >= config.jobs as usize
-}
-
-fn is_unfinished(config: &RunConfig, output: &RunOutput, analysis: &Analysis, end: RunEnd) -> bool {
-    let (counts, has_jobs) = (&analysis.counts, jobs_outstanding(config, analysis) > 0);
-    counts.jobs_given_up > counts.jobs_unknown
-        || analysis.waiting_at_end > 0
-        || has_jobs && end == RunEnd::TimeLimit
-        || has_jobs && !output.header.workers.iter().any(|it| is_dead_at_end(output, it.node))
 }
 
 /// Returns `true` if a lock that others had asked for outlived its last release, although no fault could have
 /// kept a release from the service.
 fn is_leaked(output: &RunOutput, healed_ns: u64, allowance_ns: u64) -> bool {
-    let last = |is_one: fn(&Event) -> bool| output.entries.iter().rfind(|it| is_one(&it.event));
-    let tenure = last(|it| matches!(it, Event::Grant(_) | Event::Renew(_) | Event::End(_)));
-    let Some(tenure) = tenure.filter(|it| !matches!(it.event, Event::End(_))) else { return false };
-    let used = last(|it| {
-        matches!(it, Event::Ok(Op { f: F::Acquire | F::Release, .. }) | Event::Fail(Op { f: F::Release, .. }))
-    });
-    let released = used.filter(|it| !matches!(it.event, Event::Ok(Op { f: F::Acquire, .. })));
-    let by_session = output.header.locks.iter().any(|it| it.by_session);
-    let is_renewed =
-        |since: &Entry| tenure.time_ns.saturating_sub(since.time_ns.max(healed_ns)) > allowance_ns;
-    let can_lose_release = |it: &Event| {
-        use Nemesis::{Busy, ClockRate, ClockStep, Resume, Stop, Yield};
-        matches!(it, Event::Nemesis(it) if !matches!(
-            it,
-            Stop { .. } | Resume { .. } | Busy { .. } | Yield { .. } | ClockStep { .. } | ClockRate { .. }
-        ))
-    };
-    released.is_some_and(|it| by_session && healed_ns < it.time_ns || is_renewed(it))
-        && last(|it| matches!(it, Event::Fail(Op { f: F::Acquire, .. }))).is_some()
-        && last(can_lose_release).is_none()
-}
-
-/// Returns `true` if the longest outage outlasted the faults before it by more than a recovery takes.
-fn is_long_outage(
-    config: &RunConfig,
-    output: &RunOutput,
-    availability: &Availability,
-    allowance_ns: u64,
-) -> bool {
-    let Some(outage) = availability.longest.filter(|it| it.duration_ns() > allowance_ns) else {
+    let entries = &output.entries;
+    let changes_tenure = |event: &Event| matches!(event, Event::Grant(_) | Event::Renew(_) | Event::End(_));
+    let Some(extended) = last(entries, changes_tenure) else { return false };
+    if matches!(extended.event, Event::End(_)) {
         return false;
-    };
-    let earlier = &output.entries[..output.entries.partition_point(|it| it.time_ns <= outage.to_ns)];
-    Availability::of(&output.header, earlier, 0).healed_ns.is_some_and(|healed_ns| {
-        let from_ns = outage.from_ns.max(healed_ns.saturating_add(backoff_ns(config)));
-        outage.to_ns.saturating_sub(from_ns) > allowance_ns
-    })
-}
-
-/// Returns `true` if clients waited for an unused lock when no fault could still be the reason. That is the mark of a
-/// release that does not work, which leaves every handover to the lease.
-fn is_idle(
-    config: &RunConfig,
-    output: &RunOutput,
-    analysis: &Analysis,
-    healed_ns: u64,
-    allowance_ns: u64,
-) -> bool {
-    let Some(from_ns) = analysis.times.longest_stuck_from_ns else { return false };
-    let first_ns =
-        |is_one: fn(&Event) -> bool| output.entries.iter().find(|it| is_one(&it.event)).map(|it| it.time_ns);
-    // A service may need an election before its first grant.
-    let Some(started_ns) = first_ns(|it| matches!(it, Event::Ok(Op { f: F::Acquire, .. }))) else {
-        return false;
-    };
-    // A holder may notice a fault only at the end of its job.
-    let settling_ns = allowance_ns.saturating_add(nanos(*config.work.end()));
-    let settled_ns = match first_ns(|it| matches!(it, Event::Nemesis(_))) {
-        Some(_) => healed_ns.saturating_add(backoff_ns(config)).saturating_add(settling_ns),
-        None => 0,
-    };
-    let idle_ns =
-        (from_ns + analysis.times.longest_stuck_ns).saturating_sub(from_ns.max(started_ns).max(settled_ns));
-    let allowed_ns = idle_allowed_ns(config).saturating_add(analysis.times.tolerance_ns);
-    // The longest wait may belong to a fault, and hide a later one. With a minimum hold, a release is an expiry.
-    idle_ns > allowed_ns
-        || analysis.times.longest_stuck_ns > allowed_ns
-            && config.lock_at_least.is_zero()
-            && wait_for_expiry_ns(output, settled_ns) > allowed_ns
-}
-
-/// Returns for how long the longest outage after `from_ns` waited for a lease to expire, in nanoseconds.
-fn wait_for_expiry_ns(output: &RunOutput, from_ns: u64) -> u64 {
-    // Starting at an acquire ensures that the holder is known.
-    let is_start =
-        |it: &Entry| it.time_ns >= from_ns && matches!(it.event, Event::Ok(Op { f: F::Acquire, .. }));
-    let rest = output.entries.iter().position(is_start).map_or(&[][..], |start| &output.entries[start..]);
-    let is_expiry = |it: &Entry| matches!(&it.event, Event::End(end) if end.cause == EndCause::Expired);
-    let Some(outage) = Availability::of(&output.header, rest, 0).longest else { return 0 };
-    let expiry = rest.iter().rfind(|it| it.time_ns <= outage.to_ns && is_expiry(it));
-    expiry.map_or(0, |it| it.time_ns.saturating_sub(outage.from_ns))
-}
-
-#[cfg(test)]
-mod tests {
-    use fencepost_checker::history::{FenceMode, GiveUp, JobId, WorkerId};
-    use fencepost_models::catalogue;
-    use fencepost_models::harness::run::run;
-
-    use super::*;
-
-    #[test]
-    fn a_silent_client_with_a_job_left_has_not_finished_because_another_gave_up() {
-        for workload in ["ledger", "invoice", "batch"] {
-            let (lock, info) = (catalogue::lock("redis").unwrap(), catalogue::workload(workload).unwrap());
-            let config = RunConfig { clients: 2, jobs: 4, ..RunConfig::new(0, lock, info, FenceMode::Off) };
-            let whole = run(&config);
-            let is_write = |it: &Entry| matches!(it.event, Event::Invoke(Op { f: F::Write | F::Charge, .. }));
-            let end = |entries: &[Entry]| {
-                let (mut entries, last) = (entries.to_vec(), entries.last().unwrap());
-                let give_up =
-                    |job| GiveUp { worker: WorkerId(0), job: JobId(job), reason: GiveUpReason::NoAnswer };
-                entries
-                    .extend((1..=4).map(|job| Entry { event: Event::GiveUp(give_up(job)), ..last.clone() }));
-                // No request is pending, so both clients are silent.
-                entries.retain(|it| is_write(it) || !matches!(it.event, Event::Invoke(_)));
-                end_of_work(&config, &RunOutput { entries, end: RunEnd::TimeLimit, ..whole.clone() })
-            };
-            assert_eq!(end(&whole.entries), RunEnd::Quiescent, "{workload}");
-            let is_second = |it: &Entry| matches!(&it.event, Event::Invoke(op) if op.worker == WorkerId(1));
-            let is_its_job = |it: &Entry| is_write(it) && (info.shares_jobs || is_second(it));
-            let cut = whole.entries.iter().rposition(is_its_job).unwrap();
-            assert_eq!(end(&whole.entries[..cut]), RunEnd::TimeLimit, "{workload}");
-        }
     }
+    let last_call = last(entries, |event| {
+        is_acquired(event)
+            || matches!(event, Event::Ok(Op { f: F::Release, .. }) | Event::Fail(Op { f: F::Release, .. }))
+    });
+    let Some(release) = last_call.filter(|call| !is_acquired(&call.event)) else { return false };
+
+    // A lease that is left behind expires unless something keeps renewing it. A session's lock needs no renewal.
+    let by_session = output.header.locks.iter().any(|lock| lock.by_session);
+    let is_kept_by_session = by_session && healed_ns < release.time_ns;
+    let is_still_renewed = extended.time_ns.saturating_sub(release.time_ns.max(healed_ns)) > allowance_ns;
+    let is_refusal = |event: &Event| matches!(event, Event::Fail(Op { f: F::Acquire, .. }));
+    (is_kept_by_session || is_still_renewed)
+        && last(entries, is_refusal).is_some()
+        && last(entries, can_lose_release).is_none()
+}
+
+/// Returns `true` for any fault but a pause, a computation or a clock error, none of which discards a request.
+fn can_lose_release(event: &Event) -> bool {
+    use fencepost_checker::history::Nemesis::{Busy, ClockRate, ClockStep, Resume, Stop, Yield};
+    let Event::Nemesis(fault) = event else { return false };
+    !matches!(
+        fault,
+        Stop { .. } | Resume { .. } | Busy { .. } | Yield { .. } | ClockStep { .. } | ClockRate { .. }
+    )
 }

@@ -1,4 +1,7 @@
-//! The parts that the nodes of a history play.
+//! Classifies the nodes of a history as lock servers, resources or idle nodes.
+//!
+//! A simulation can contain nodes that its lock and workload never use. A fault that hits only such a node tests
+//! nothing.
 
 use fencepost_checker::history::{Header, Nemesis, NodeId};
 use fencepost_models::client::lock::DataPlacement;
@@ -18,16 +21,16 @@ pub(crate) fn is_resource(header: &Header, node: NodeId) -> bool {
 /// Returns the nodes that receive no request: the ledger's if the lock keeps the data in its own servers, and a downstream
 /// service that the workload never calls. `data` is `None` if only the history is known.
 pub(crate) fn idle(header: &Header, workload: &WorkloadInfo, data: Option<DataPlacement>) -> Vec<NodeId> {
-    let is_idle = |name: &String| match header.resources.iter().find(|it| it.name == *name) {
+    let is_idle = |name: &String| match header.resources.iter().find(|resource| resource.name == *name) {
         Some(ledger) => ledger.with_lock || data.is_some_and(|data| data != DataPlacement::Elsewhere),
-        None => workload.aims().nodes.iter().all(|it| it.name != name),
+        None => workload.aims().nodes.iter().all(|used| used.name != name),
     };
     let resources = (0..).map(NodeId).zip(&header.nodes).filter(|(node, _)| is_resource(header, *node));
     resources.filter(|(_, name)| is_idle(name)).map(|(node, _)| node).collect()
 }
 
-/// Returns the one of the `idle` nodes that a fault hits, or at which the link that it hits ends. A resource never reads
-/// its clock, so it is idle to a fault of that.
+/// Returns the node among `idle` that a fault hits, or at which the link that it hits ends. A resource never reads its
+/// clock, so for a clock fault every resource counts as idle.
 pub(crate) fn idle_target(header: &Header, fault: &Nemesis, idle: &[NodeId]) -> Option<NodeId> {
     use Nemesis::*;
     let ends = match *fault {

@@ -1,4 +1,8 @@
-//! Diagnoses unfinished jobs from the parameters and history of a run.
+//! Lists the possible reasons why a run left jobs unfinished, such as a node that never restarted or the time
+//! limit.
+//!
+//! They are read from the run's parameters and history, without an experiment. A row counts them only for its
+//! failed or unfinished runs, and a report quotes them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -13,8 +17,9 @@ use fencepost_sim::RunEnd;
 use fencepost_sim::fault::FaultKind;
 
 use crate::definition::fault::kinds::is_in_network;
+use crate::execution::events::{is_held_message, last, last_ns};
 use crate::execution::liveness::allowance::longest_hold_ns;
-use crate::execution::liveness::end_of_work;
+use crate::execution::liveness::ending::end_of_work;
 use crate::syntax::quantity::Kind;
 
 /// A possible cause of unfinished jobs.
@@ -65,7 +70,7 @@ impl Obstacle {
             _ => None,
         }));
         if end_of_work(config, output) == RunEnd::TimeLimit || holds_back_client(config, output) {
-            obstacles.insert(Obstacle::Limit(written(config.deadline(&output.entries))));
+            obstacles.insert(Obstacle::Limit(format_duration(config.deadline(&output.entries))));
         }
         obstacles
     }
@@ -81,65 +86,73 @@ pub(crate) fn holds_back_client(config: &RunConfig, output: &RunOutput) -> bool 
     if output.end != RunEnd::TimeLimit {
         return false;
     }
-    let ends = |is_kind: fn(&FaultKind) -> bool| {
-        config.faults.iter().any(|it| it.lasts_ns.is_some() && is_kind(&it.what))
+    let has_temporary = |is_kind: fn(&FaultKind) -> bool| {
+        config.faults.iter().any(|fault| fault.lasts_ns.is_some() && is_kind(&fault.what))
     };
     let is_client = |name: &String| {
-        output.header.workers.iter().any(|it| output.header.nodes.get(it.node.0 as usize) == Some(name))
+        output
+            .header
+            .workers
+            .iter()
+            .any(|worker| output.header.nodes.get(worker.node.0 as usize) == Some(name))
     };
-    let last = |is_one: fn(&Event) -> bool| output.entries.iter().rfind(|it| is_one(&it.event));
-    let has_open_write =
-        || last(|it| matches!(it, Event::Info(Op { f: F::Write | F::Charge, .. }))).is_some();
-    let is_pending = |obstacle: &Obstacle| match obstacle {
+    let has_indeterminate_write = || {
+        last(&output.entries, |event| matches!(event, Event::Info(Op { f: F::Write | F::Charge, .. })))
+            .is_some()
+    };
+    let may_write_later = |obstacle: &Obstacle| match obstacle {
         Obstacle::Stopped(node) | Obstacle::Busy(node) if is_client(node) => {
-            ends(|it| matches!(it, FaultKind::Pause { .. } | FaultKind::Busy))
+            has_temporary(|kind| matches!(kind, FaultKind::Pause { .. } | FaultKind::Busy))
         }
+        // A restarted client writes only if it redoes its job.
         Obstacle::Dead(node) if is_client(node) && config.restart == RestartPolicy::Redo => {
-            ends(|it| matches!(it, FaultKind::Kill | FaultKind::PowerOff | FaultKind::Terminate))
+            has_temporary(|kind| matches!(kind, FaultKind::Kill | FaultKind::PowerOff | FaultKind::Terminate))
         }
+        // A write that got no response may still arrive once the link heals.
         Obstacle::CutOff(node) | Obstacle::Link(node, _) if is_client(node) => {
-            ends(is_in_network) && has_open_write()
+            has_temporary(is_in_network) && has_indeterminate_write()
         }
         _ => false,
     };
-    // The sum overflows for a message that is held for good.
-    let held = last(|it| matches!(it, Event::Nemesis(Nemesis::HoldMessage { .. })));
-    let delivery =
-        held.and_then(|it| it.time_ns.checked_add(longest_hold_ns(config))).map(Duration::from_nanos);
-    unhealed(output).iter().any(is_pending)
-        || delivery.is_some_and(|it| it > config.deadline(&output.entries)) && has_open_write()
+    // The sum overflows for a message that is held for good, which is never delivered.
+    let held_ns = last_ns(&output.entries, is_held_message);
+    let delivery = held_ns.and_then(|ns| ns.checked_add(longest_hold_ns(config))).map(Duration::from_nanos);
+    unhealed(output).iter().any(may_write_later)
+        || delivery.is_some_and(|time| time > config.deadline(&output.entries)) && has_indeterminate_write()
 }
 
 /// Formats a duration for prose, with a non-breaking space: `3 s`.
-fn written(duration: Duration) -> String {
+fn format_duration(duration: Duration) -> String {
     let text = Kind::Duration.written(i64::try_from(duration.as_nanos()).unwrap_or(i64::MAX));
     let unit = text.find(|c: char| c.is_ascii_alphabetic()).unwrap_or(text.len());
     format!("{}\u{a0}{}", &text[..unit], &text[unit..])
 }
 
+/// Returns the obstacle if a job can outlast a lease that is not renewed, and a holder did stop at its deadline.
 fn work_outlives_lease(config: &RunConfig, output: &RunOutput) -> Option<Obstacle> {
-    let gives_up =
-        |event: &Event| matches!(event, Event::Cease(it) if it.reason == CeaseReason::DeadlinePassed);
+    let stops_at_deadline =
+        |event: &Event| matches!(event, Event::Cease(cease) if cease.reason == CeaseReason::DeadlinePassed);
     let checks_lease = config.check() != CheckDepth::None;
     let is_longer = *config.work.end() >= config.lease;
     if config.renew_every().is_some()
         || !checks_lease
         || !is_longer
-        || !output.entries.iter().any(|it| gives_up(&it.event))
+        || !output.entries.iter().any(|entry| stops_at_deadline(&entry.event))
     {
         return None;
     }
     let (least, most) = (*config.work.start(), *config.work.end());
     let work = match least == most {
-        true => written(most),
-        false => format!("{} to {}", written(least), written(most)),
+        true => format_duration(most),
+        false => format!("{} to {}", format_duration(least), format_duration(most)),
     };
-    Some(Obstacle::WorkOutlivesLease { work, lease: written(config.lease) })
+    Some(Obstacle::WorkOutlivesLease { work, lease: format_duration(config.lease) })
 }
 
 /// Returns the node and link faults that were still active at the end of the run.
 fn unhealed(output: &RunOutput) -> Vec<Obstacle> {
     let mut nodes: BTreeMap<NodeId, fn(String) -> Obstacle> = BTreeMap::new();
+    // Faults can overlap, so each directed link counts its cuts that have not healed.
     let mut links: BTreeMap<(NodeId, NodeId), i64> = BTreeMap::new();
     for entry in &output.entries {
         let Event::Nemesis(fault) = &entry.event else { continue };
@@ -162,13 +175,16 @@ fn unhealed(output: &RunOutput) -> Vec<Obstacle> {
         }
     }
     let name = |node: NodeId| output.header.nodes.get(node.0 as usize).cloned().unwrap_or_default();
-    let mut obstacles: Vec<Obstacle> = nodes.into_iter().map(|(node, what)| what(name(node))).collect();
+    let mut obstacles: Vec<Obstacle> =
+        nodes.into_iter().map(|(node, obstacle)| obstacle(name(node))).collect();
     let links: Vec<(NodeId, NodeId)> =
         links.into_iter().filter(|(_, open)| *open > 0).map(|(link, _)| link).collect();
-    // If every cut link touches one node, report that node as partitioned.
-    let is_end = |node: NodeId| links.iter().all(|&(from, to)| from == node || to == node);
-    let alone = links.first().and_then(|&(from, to)| [from, to].into_iter().find(|&node| is_end(node)));
-    match alone.filter(|_| links.len() > 2) {
+    // If every cut link touches one node, report that node as partitioned. Up to two links can be the two directions
+    // between one pair of nodes, of which neither is isolated.
+    let touches_all = |node: NodeId| links.iter().all(|&(from, to)| from == node || to == node);
+    let isolated =
+        links.first().and_then(|&(from, to)| [from, to].into_iter().find(|&node| touches_all(node)));
+    match isolated.filter(|_| links.len() > 2) {
         Some(node) => obstacles.push(Obstacle::CutOff(name(node))),
         None => obstacles.extend(links.iter().map(|&(from, to)| Obstacle::Link(name(from), name(to)))),
     }
@@ -214,7 +230,10 @@ mod tests {
     }
 
     fn messages(config: &RunConfig) -> Vec<String> {
-        Obstacle::all(config, &run(config)).iter().map(|it| it.to_string().replace('\u{a0}', " ")).collect()
+        Obstacle::all(config, &run(config))
+            .iter()
+            .map(|obstacle| obstacle.to_string().replace('\u{a0}', " "))
+            .collect()
     }
 
     #[test]
@@ -242,7 +261,7 @@ mod tests {
         };
         let has = |what: FaultKind, expected: &str| {
             let messages = with(what, None);
-            assert!(messages.iter().any(|it| it == expected), "{messages:?}");
+            assert!(messages.iter().any(|message| message == expected), "{messages:?}");
         };
         has(FaultKind::Kill, "client-2 died and did not restart");
         has(FaultKind::Isolate, "client-2 stayed partitioned");

@@ -5,12 +5,14 @@ use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
 thread_local! {
+    /// Whether this thread is inside [`caught`].
     static IS_CATCHING: Cell<bool> = const { Cell::new(false) };
+    /// The place of the last caught panic. Only the hook learns it, because the payload lacks it.
     static LOCATION: RefCell<String> = const { RefCell::new(String::new()) };
 }
 
 pub(crate) struct Panic {
-    /// The source file and line, or nothing if the application has replaced the panic hook.
+    /// The source file and line, or an empty string if the application has replaced the panic hook.
     pub location: String,
     pub message: String,
 }

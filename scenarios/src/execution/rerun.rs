@@ -13,7 +13,8 @@ use crate::definition::scenario::{Row, Scenario};
 use crate::execution::row::{Liveness, SeedResult};
 use crate::execution::runner::{RunError, judge_until, simulate};
 
-/// The seeds of one experiment. With four, a harmless fault beside a marginal one is blamed in one run of ten.
+/// The number of seeds of one experiment. With only four, a harmless fault beside one that rarely causes the failure
+/// is blamed in one run of ten.
 pub const SEEDS: u64 = 8;
 
 /// A run whose history has been checked. Its result has no digest, which would cost another pass over the history.
@@ -28,12 +29,12 @@ pub struct Rerun {
 }
 
 impl Rerun {
-    /// Returns `None` if the history contradicts itself, so that it shows nothing.
+    /// Simulates and checks a run. Returns `None` if the history contradicts itself, so that it shows nothing.
     pub fn of(config: RunConfig) -> Option<Rerun> {
         Rerun::until(config, None).ok().flatten()
     }
 
-    /// Returns `None` if `stop` is set before the run is checked.
+    /// Simulates and checks a run. Returns `None` if `stop` is set before the run is checked.
     pub(crate) fn until(
         config: RunConfig,
         stop: Option<&'static AtomicBool>,

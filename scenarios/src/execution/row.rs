@@ -1,4 +1,7 @@
-//! Aggregates the runs of one row.
+//! Sums the runs of one row, which is one combination of lock, fence and workload.
+//!
+//! A [`RowResult`] keeps totals and the first example of each anomaly, but no history. Runs are added in seed
+//! order, so that the examples and the digest do not depend on the threads. `verdict` decides what the sums mean.
 
 mod availability;
 mod linearizability;
@@ -131,6 +134,7 @@ pub struct RowResult {
     pub assumptions: Assumptions,
     /// Simulated time over all seeds, in nanoseconds.
     pub simulated_ns: u64,
+    /// The digests of the runs, concatenated in seed order.
     digests: Vec<u8>,
 }
 
@@ -156,6 +160,7 @@ impl RowResult {
 
     /// Creates the result of a scenario's row before its first run.
     pub(crate) fn empty(scenario: &Scenario, row: Row) -> Self {
+        // A fault that cannot fire is excused only if the file means it for another row.
         let is_impossible =
             |fault: &Template| can_strike(fault, row).is_err() && !is_for_another_row(fault, row, scenario);
         let tests_nothing = |fault| is_empty(fault) && can_strike(fault, row).is_ok();
@@ -253,7 +258,9 @@ impl RowResult {
             self.acquire_ns.record(*latency).expect("the histogram resizes automatically");
         }
         self.contract = self.contract.and(analysis.contract);
-        analysis.contract.broken().into_iter().for_each(|promise| self.breaches[promise as usize] += 1);
+        for promise in analysis.contract.broken() {
+            self.breaches[promise as usize] += 1;
+        }
         self.add_blame(run);
         self.jobs += analysis.counts.jobs;
         self.planned_jobs += run.planned_jobs;
@@ -265,16 +272,18 @@ impl RowResult {
         self.simulated_ns += analysis.end_ns;
         self.digests.extend_from_slice(run.digest.as_bytes());
 
-        let is_stuck = self.add_liveness(run, liveness);
+        let lacks_progress = self.add_liveness(run, liveness);
+        // These count the requests that a fence stopped.
         let harmless = [Count::StaleRejected, Count::Conflicts];
-        let harmful = Count::ALL.iter().filter(|count| count.is_safety() && !harmless.contains(count));
-        if is_stuck || harmful.into_iter().any(|count| count.of(analysis) > 0) {
+        let mut harmful = Count::ALL.iter().filter(|count| count.is_safety() && !harmless.contains(count));
+        if lacks_progress || harmful.any(|count| count.of(analysis) > 0) {
             self.violating_seeds += 1;
             self.first_violating_seed.get_or_insert(run.seed);
         }
     }
 
     /// Looks for the event that a setting schedules. A history cannot show it, so this simulates the seed again.
+    /// Once a run has shown it, no later seed is simulated twice.
     pub(crate) fn look_for_event(&mut self, scenario: &Scenario, seed: u64, liveness: &Liveness) {
         let config = || scenario.run_config(self.row, seed);
         self.pending_event.take_if(|event| {
@@ -286,16 +295,21 @@ impl RowResult {
     fn add_liveness(&mut self, run: &SeedResult, liveness: Option<&Liveness>) -> bool {
         #[expect(deprecated, reason = "only `RowResult::of` lacks the history")]
         let (is_failure, is_livelock, is_unfinished) = match liveness {
-            Some(it) => {
-                self.availability.add(run.seed, it);
-                (it.verdict() == Verdict::Fail, it.recovery == Recovery::Livelock, it.is_unfinished)
+            Some(liveness) => {
+                self.availability.add(run.seed, liveness);
+                (
+                    liveness.verdict() == Verdict::Fail,
+                    liveness.recovery == Recovery::Livelock,
+                    liveness.is_unfinished,
+                )
             }
             None => {
+                // With an unlimited allowance, `is_stuck` says only whether work was left undone.
                 let is_unfinished = SeedResult { stuck_allowed_ns: u64::MAX, ..run.clone() }.is_stuck();
                 (is_unfinished && run.is_lock_stuck(), false, is_unfinished)
             }
         };
-        let stuck = is_failure || is_unfinished;
+        let lacks_progress = is_failure || is_unfinished;
         self.liveness_failures += u64::from(is_failure);
         self.unfinished_runs += u64::from(is_unfinished && !is_failure);
         self.cut_off += u64::from(run.is_cut_off());
@@ -303,12 +317,12 @@ impl RowResult {
         self.relevant_runs += u64::from(is_relevant);
         self.complete_runs += u64::from(is_relevant && !run.is_cut_off());
         self.stuck_seeds += u64::from(is_failure && !is_livelock);
-        if stuck {
+        if lacks_progress {
             for obstacle in &run.obstacles {
                 *self.obstacles.entry(obstacle.clone()).or_default() += 1;
             }
         }
-        stuck
+        lacks_progress
     }
 
     /// Returns `true` if the scenario exists to show this row's availability.
@@ -329,8 +343,8 @@ impl RowResult {
         let explained = analysis.findings.iter().filter(|finding| finding.blame != Blame::Unexplained);
         self.reasons.extend(explained.map(reason));
         if analysis.blame.unexplained {
-            let is_one = |finding: &Finding| finding.blame == Blame::Unexplained;
-            self.first_unexplained.get_or_insert_with(|| Example::find(run.seed, analysis, is_one));
+            let is_unexplained = |finding: &Finding| finding.blame == Blame::Unexplained;
+            self.first_unexplained.get_or_insert_with(|| Example::find(run.seed, analysis, is_unexplained));
         }
     }
 
@@ -387,7 +401,7 @@ fn reason(finding: &Finding) -> &'static str {
 }
 
 fn is_blamed(party: Party, analysis: &Analysis) -> bool {
-    analysis.blame.iter().any(|it| it == party_of(party))
+    analysis.blame.iter().any(|blamed| blamed == party_of(party))
 }
 
 /// Converts a party to the checker's type.

@@ -14,14 +14,12 @@ use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_models::resources::fence::{self, Fence};
 use fencepost_sim::{EngineKind, RngDomain, RngStream};
 
-use crate::definition::fault::exactly;
 use crate::definition::scenario::{Row, Scenario};
 use crate::definition::selection::Selection;
-use crate::definition::unused::is_empty;
 use crate::execution::exit::Exit;
-use crate::execution::fired::{fired_in_time, hit_only_idle_nodes};
+use crate::execution::fired::fired;
 use crate::execution::liveness::allowance::allowance_ns;
-use crate::execution::liveness::end_of_work;
+use crate::execution::liveness::ending::end_of_work;
 use crate::execution::obstacle::{Obstacle, holds_back_client};
 use crate::execution::row::{Liveness, RowResult, SeedResult};
 use crate::syntax::fence_names::fence_label;
@@ -140,8 +138,9 @@ pub fn run_scenario(
             RngStream::new(seed, RngDomain::Schedule, 0).shuffle(&mut order);
         }
         let run_one = |index: usize| {
-            let (row, seed) = batch[index];
-            let mut config = scenario.run_config(selection.rows[row].0, seed);
+            let (row_index, seed) = batch[index];
+            let (row, _) = selection.rows[row_index];
+            let mut config = scenario.run_config(row, seed);
             config.make_fence = options.make_fence;
             config.engine = options.engine;
             let result = run_and_cross_check(&config, options.stop).transpose()?;
@@ -160,13 +159,12 @@ pub fn run_scenario(
         results.sort_by_key(|(index, _)| *index);
         let complete = complete_prefix(&batch, results.iter().map(|(index, _)| *index));
         for (index, result) in results.into_iter().take(complete) {
-            let (row, seed) = batch[index];
-            let (liveness, result, linearizability) = result.map_err(|contradiction| {
-                let row = selection.rows[row].0;
-                RunError::Contradiction { row, seed, contradiction }
-            })?;
-            rows[row].add(&result, linearizability, Some(&liveness));
-            rows[row].look_for_event(scenario, seed, &liveness);
+            let (row_index, seed) = batch[index];
+            let sum = &mut rows[row_index];
+            let (liveness, result, linearizability) = result
+                .map_err(|contradiction| RunError::Contradiction { row: sum.row, seed, contradiction })?;
+            sum.add(&result, linearizability, Some(&liveness));
+            sum.look_for_event(scenario, seed, &liveness);
         }
         if complete < batch.len() {
             interrupted = true;
@@ -182,13 +180,13 @@ type RunId = (usize, u64);
 /// Yields the runs in seed-major order, in batches that never split a seed.
 fn batches(selection: &Selection, size: usize) -> impl Iterator<Item = Vec<RunId>> {
     let longest = selection.rows.iter().map(|(_, seeds)| *seeds).max().unwrap_or(0);
-    let mut numbers = 0..longest;
+    let mut offsets = 0..longest;
     std::iter::from_fn(move || {
         let mut batch = Vec::new();
         while batch.len() < size {
-            let Some(number) = numbers.next() else { break };
-            let rows = selection.rows.iter().enumerate().filter(|(_, (_, seeds))| number < *seeds);
-            batch.extend(rows.map(|(row, _)| (row, selection.first_seed + number)));
+            let Some(offset) = offsets.next() else { break };
+            let rows = selection.rows.iter().enumerate().filter(|(_, (_, seeds))| offset < *seeds);
+            batch.extend(rows.map(|(row, _)| (row, selection.first_seed + offset)));
         }
         (!batch.is_empty()).then_some(batch)
     })
@@ -196,10 +194,10 @@ fn batches(selection: &Selection, size: usize) -> impl Iterator<Item = Vec<RunId
 
 /// Returns the length of the batch's finished prefix, rounded down to whole seeds. `finished` must be sorted.
 fn complete_prefix(batch: &[RunId], finished: impl Iterator<Item = usize>) -> usize {
-    let in_order = finished.enumerate().take_while(|(index, it)| index == it).count();
+    let in_order = finished.enumerate().take_while(|(position, index)| position == index).count();
     match batch.get(in_order) {
         None => in_order,
-        Some((_, unfinished)) => batch.partition_point(|(_, seed)| seed < unfinished),
+        Some((_, unfinished_seed)) => batch.partition_point(|(_, seed)| seed < unfinished_seed),
     }
 }
 
@@ -222,7 +220,8 @@ pub fn run_with_liveness(config: &RunConfig) -> Result<(SeedResult, Liveness), C
     Ok((result, liveness))
 }
 
-/// Runs once with both checkers. Returns `None` if `stop` is set before the result is complete.
+/// Runs once, and checks the history against the contract and for linearizability.
+/// Returns `None` if `stop` is set before the result is complete.
 pub(crate) fn run_and_cross_check(
     config: &RunConfig,
     stop: Option<&'static AtomicBool>,
@@ -236,6 +235,7 @@ pub(crate) fn run_and_cross_check(
     }))
 }
 
+/// Simulates a run to its end, or until `stop` is set.
 pub(crate) fn simulate(config: &RunConfig, stop: Option<&'static AtomicBool>) -> RunOutput {
     run::run_compact_supervised(config, supervisor(stop))
 }
@@ -249,6 +249,7 @@ fn supervisor(stop: Option<&'static AtomicBool>) -> impl Fn() -> ControlFlow<()>
     move || if is_set(stop) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
 }
 
+/// Checks the history of a run, like [`judge`]. Returns `None` if `stop` is set before it has been read.
 pub(crate) fn judge_until(
     config: &RunConfig,
     output: &RunOutput,
@@ -280,6 +281,8 @@ pub fn judge(config: &RunConfig, output: &RunOutput) -> Result<SeedResult, Contr
     Ok(summarise(config, output, analysis, digest(&output.header, &output.entries)))
 }
 
+/// Combines the checker's analysis with what only the run's configuration shows, such as its planned jobs and
+/// faults.
 fn summarise(config: &RunConfig, output: &RunOutput, mut analysis: Analysis, digest: Digest) -> SeedResult {
     // Jobs that no client attempted do not appear in the history.
     let counts = &mut analysis.counts;
@@ -288,17 +291,13 @@ fn summarise(config: &RunConfig, output: &RunOutput, mut analysis: Analysis, dig
     counts.jobs_unfinished += unrecorded;
     counts.jobs_missed += unrecorded;
     let is_finished = counts.jobs_unfinished == 0 && analysis.waiting_at_end == 0;
-    let (is_held_back, mut obstacles) = (holds_back_client(config, output), Obstacle::all(config, output));
-    obstacles.retain(|it| !it.is_limit() || !is_finished || is_held_back);
-    let mut struck = if hit_only_idle_nodes(config, output) {
-        vec![false; output.struck.len()]
-    } else if is_finished {
-        fired_in_time(&config.faults, output)
-    } else {
-        output.struck.clone()
-    };
-    // A range or a list can draw a length or size of zero.
-    struck.iter_mut().zip(&config.faults).for_each(|(fired, fault)| *fired &= !is_empty(&exactly(fault)));
+    let is_held_back = holds_back_client(config, output);
+    let mut obstacles = Obstacle::all(config, output);
+    // The time limit has prevented nothing if all work is done and no client could still write.
+    if is_finished && !is_held_back {
+        obstacles.retain(|obstacle| !obstacle.is_limit());
+    }
+    let struck = fired(config, output, is_finished);
     SeedResult {
         seed: config.seed,
         digest,

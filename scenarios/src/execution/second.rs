@@ -36,7 +36,8 @@ impl EngineComparison {
         for (own, other) in own.rows.iter().zip(&other.rows) {
             for count in Count::ALL {
                 let (here, there) = (own.tally(*count).seeds, other.tally(*count).seeds);
-                if own.seeds < SEEDS || here > 0 && here * 100 < own.seeds * FREQUENT_PERCENT {
+                let is_rare = here > 0 && here * 100 < own.seeds * FREQUENT_PERCENT;
+                if own.seeds < SEEDS || is_rare {
                     comparison.rare += 1;
                     continue;
                 }

@@ -40,16 +40,19 @@ impl fmt::Display for Reading {
 #[derive(Clone, Copy, Debug)]
 struct Bucket {
     runs: u64,
-    /// The runs in which it is exact.
+    /// The runs in which that duration is exact, and not a lower bound.
     closed: u64,
     first_seed: u64,
 }
 
+/// The availability of a row, over the runs whose history was known.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AvailabilityTally {
     runs: u64,
+    /// The runs by the duration of their longest outage, in milliseconds.
     longest_ms: BTreeMap<u64, Bucket>,
     locks_lost: Reading,
+    /// The runs that ended with a lock that no other client could obtain.
     pub(crate) stuck: Reading,
     /// All liveness failures, including the stuck runs.
     pub(super) failed: Reading,
@@ -73,7 +76,8 @@ impl AvailabilityTally {
         self.uncontended += u64::from(run.availability.waiters_gave_up);
     }
 
-    /// Returns the outage of a one-based rank. It is exact if it would stay the same however long the open ones last.
+    /// Returns the longest outage of the run with this rank, where 1 has the shortest. It is exact if it would stay the
+    /// same however long the open outages last.
     fn outage(&self, rank: u64) -> Option<Reading> {
         let (mut runs, mut closed) = (0, 0);
         self.longest_ms.iter().find_map(|(&value, bucket)| {

@@ -1,4 +1,7 @@
-//! Linearizability verdicts, counted over the runs of a row.
+//! Counts the verdicts of the linearizability checker over the runs of a row.
+//!
+//! That checker sees only the clients' operations, and cross-checks the contract checker. A disagreement between
+//! the two is recorded here.
 
 use fencepost_checker::linearizability::{Linearizability, Verdict, disagreement};
 use serde::Serialize;

@@ -14,6 +14,7 @@ pub struct Share {
     /// The denominator, summed over all runs.
     pub whole: u64,
     runs: u64,
+    /// The sums of squares and of products over the runs, from which the variance follows.
     part_squared: u128,
     whole_squared: u128,
     product: u128,
@@ -49,11 +50,16 @@ impl Share {
     /// Source: W. G. Cochran, "Sampling Techniques" (1977), section 2.11. If the numerator is zero, this falls back
     /// to the Wilson interval over runs.
     pub fn interval(&self) -> Interval {
-        if self.part == 0 || self.runs < 2 {
-            return Interval::wilson(0, if self.part == 0 { self.runs } else { 0 });
+        if self.part == 0 {
+            return Interval::wilson(0, self.runs);
+        }
+        // One run gives no estimate of the variance.
+        if self.runs < 2 {
+            return Interval { low: 0.0, high: 1.0 };
         }
         let (runs, whole) = (self.runs as f64, self.whole as f64);
         let share = self.part as f64 / whole;
+        // The sum of (part - share * whole)² over the runs, expanded. Rounding can make it slightly negative.
         let residuals = self.part_squared as f64 - 2.0 * share * self.product as f64
             + share.powi(2) * self.whole_squared as f64;
         let half = Z * (runs / (runs - 1.0) * residuals.max(0.0)).sqrt() / whole;

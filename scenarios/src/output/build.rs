@@ -40,6 +40,7 @@ impl Build {
         Build(Some(bytes.map_or(UNKNOWN.to_owned(), |bytes| Digest::of(&bytes).to_string())))
     }
 
+    /// Returns `true` if no executable is recorded.
     pub fn is_absent(&self) -> bool {
         self.0.is_none()
     }
@@ -68,7 +69,10 @@ mod tests {
 
     #[test]
     fn built_in_locks_and_libraries_do_not_depend_on_the_executable() {
-        assert!(Build::of(LOCKS.iter().chain(catalogue::libraries().iter().map(|it| &it.lock))).is_absent());
+        assert!(
+            Build::of(LOCKS.iter().chain(catalogue::libraries().iter().map(|library| &library.lock)))
+                .is_absent()
+        );
         assert_eq!(Build::default().conflict(&Build::default()), None);
     }
 

@@ -1,4 +1,7 @@
-//! Commands that a user can paste.
+//! Builds the shell commands that reports suggest, such as the one that replays a failing run.
+//!
+//! A command must repeat the same runs when it is pasted, so it names the program as the user started it, and
+//! carries the scenario's `--set` overrides.
 
 use std::fmt;
 
@@ -50,7 +53,8 @@ pub fn note(scenario: &Scenario) -> Option<&'static str> {
 /// Returns the command that runs a scenario with its current overrides.
 pub fn scenario(program: &Program, scenario: &Scenario) -> String {
     if let Some(measurement) = scenario.measurement() {
-        let plain = || Vec::from_iter(measurement.arguments.iter().map(|it| quoted(it))).join(" ");
+        let plain =
+            || Vec::from_iter(measurement.arguments.iter().map(|argument| quoted(argument))).join(" ");
         let arguments = measurement.redacted_arguments.clone().unwrap_or_else(plain);
         return format!("{program} {arguments}{}", from_stdin(scenario));
     }
@@ -118,9 +122,10 @@ pub fn short_replay(program: &Program, scenario: &Scenario, row: Row, seed: u64)
     format!("{program} replay {name} --seed {seed} {lock}{}{}", overrides(scenario), from_stdin(scenario))
 }
 
-/// Returns the command that runs the rows and seeds of `results` again and writes an HTML report.
+/// Returns the command that runs the rows and seeds of `results` again and writes an HTML report. It has a flag
+/// only where they differ from the scenario's own.
 pub fn report(program: &Program, scenario: &Scenario, results: &Results) -> String {
-    let ran: Vec<Row> = results.rows.iter().map(|it| it.row).collect();
+    let ran: Vec<Row> = results.rows.iter().map(|result| result.row).collect();
     let locks = distinct(ran.iter().map(|row| row.lock));
     let workloads = distinct(ran.iter().map(|row| row.workload));
     let mut flags = String::new();
@@ -135,7 +140,7 @@ pub fn report(program: &Program, scenario: &Scenario, results: &Results) -> Stri
     }
     if results.first_seed > 0 {
         flags += &format!(" --seed {}", results.first_seed);
-    } else if results.rows.iter().any(|it| it.seeds != scenario.seeds.of(it.row.lock)) {
+    } else if results.rows.iter().any(|result| result.seeds != scenario.seeds.of(result.row.lock)) {
         flags += &format!(" --seeds {}", results.seeds());
     }
     let (name, overrides) = (quoted(&scenario.argument), overrides(scenario));
@@ -149,11 +154,13 @@ pub fn counterexample(
     locks: &[&str],
     example: &Counterexample,
 ) -> String {
-    let (name, input) =
-        example.scenario.as_ref().map_or((&scenario.argument, from_stdin(scenario)), |it| (it, ""));
+    let (name, input) = match &example.scenario {
+        Some(other) => (other, ""),
+        None => (&scenario.argument, from_stdin(scenario)),
+    };
     let locks = locks.iter().map(|lock| format!(" {}", lock_flag(lock)));
     let flags: String =
-        locks.chain(example.settings.iter().map(|it| format!(" --set {}", quoted(it)))).collect();
+        locks.chain(example.settings.iter().map(|setting| format!(" --set {}", quoted(setting)))).collect();
     format!("{program} scenario {}{flags}{input}", quoted(name))
 }
 
@@ -168,6 +175,7 @@ pub fn vary(program: &Program, scenario: &Scenario, vary: &Vary, row: Row) -> St
     )
 }
 
+/// Returns the redirection that a command needs if its scenario came from stdin. [`note`] explains it.
 fn from_stdin(scenario: &Scenario) -> &'static str {
     if scenario.argument == STDIN { " < FILE" } else { "" }
 }
@@ -189,16 +197,17 @@ pub fn smaller(scenario: &Scenario, selection: &Selection) -> Vec<String> {
         flags.push(format!("--seeds {SEEDS_DEFAULT}"));
     }
     for name in ["clients", "jobs"] {
-        let usual = parameters::known(name).map(|known| known.default);
-        let usual = usual.and_then(|default| Some((default, default.parse::<i64>().ok()?)));
-        if let (Some((default, usual)), Some(parameter)) = (usual, scenario.parameters.get(name))
-            && parameter.span.high > usual
+        if let Some(default) = parameters::known(name).map(|known| known.default)
+            && let Ok(usual) = default.parse::<i64>()
+            && scenario.parameters.get(name).is_some_and(|parameter| parameter.span.high > usual)
         {
             flags.push(format!("--set {name}={default}"));
         }
     }
-    let first = selection.rows.first().map(|(row, _)| row.lock);
-    if let Some(first) = first.filter(|first| selection.rows.iter().any(|(row, _)| row.lock != *first)) {
+    let mut locks = selection.rows.iter().map(|(row, _)| row.lock);
+    if let Some(first) = locks.next()
+        && locks.any(|lock| lock != first)
+    {
         flags.push(lock_flag(first.name));
     }
     flags
@@ -210,9 +219,13 @@ fn overrides(scenario: &Scenario) -> String {
 }
 
 fn overrides_except(scenario: &Scenario, is_omitted: impl Fn(&str) -> bool) -> String {
-    let changed =
-        scenario.parameters.iter().filter(|it| it.origin == Origin::Override && !is_omitted(&it.name));
-    changed.map(|it| format!(" --set {}", quoted(&format!("{}={}", it.name, it.written)))).collect()
+    let changed = scenario
+        .parameters
+        .iter()
+        .filter(|parameter| parameter.origin == Origin::Override && !is_omitted(&parameter.name));
+    changed
+        .map(|parameter| format!(" --set {}", quoted(&format!("{}={}", parameter.name, parameter.written))))
+        .collect()
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
-//! Results as JSON, schema 1.
+//! Writes the results of a scenario as JSON, for `--json`.
 //!
 //! Fields are added, never renamed or reused. The output contains no wall time or machine details: the same
 //! scenario and seeds give identical bytes at any thread count, except that `reproduce` names the program as it was
-//! started. Only a measurement on real servers differs from run to run. `docs/schemas/scenario.schema.json` describes the format.
+//! started. Only a measurement on real servers differs from run to run.
+//! `docs/schemas/scenario.schema.json` describes the format.
 
 use std::collections::BTreeMap;
 
@@ -178,8 +179,8 @@ pub fn document<'a>(
         rows: row_documents(scenario, results, program),
         expectations: Expectations {
             judged,
-            failed: failures.iter().filter(|it| it.is_broken).map(failed_document).collect(),
-            undecided: failures.iter().filter(|it| !it.is_broken).map(failed_document).collect(),
+            failed: failures.iter().filter(|failure| failure.is_broken).map(failed_document).collect(),
+            undecided: failures.iter().filter(|failure| !failure.is_broken).map(failed_document).collect(),
         },
         exit_code: exit.code(),
     }
@@ -195,7 +196,9 @@ impl Document<'_> {
 /// Returns the retry policy for unanswered writes.
 fn retry(parameters: &Parameters) -> RetryPolicy {
     let written = parameters.get("retry_writes").expect("every known parameter has a value");
-    RETRIES[written.span.low as usize].1
+    // The value of a parameter with named choices is the index of the choice.
+    let (_, policy) = RETRIES[written.span.low as usize];
+    policy
 }
 
 pub(crate) fn row_documents(scenario: &Scenario, results: &Results, program: &Program) -> Vec<RowDocument> {
@@ -204,14 +207,19 @@ pub(crate) fn row_documents(scenario: &Scenario, results: &Results, program: &Pr
 }
 
 fn row_document(scenario: &Scenario, row: &RowResult, basis: Basis, program: &Program) -> RowDocument {
-    let counted = |value: &dyn Fn(Count) -> u64| {
+    let by_count = |value: &dyn Fn(Count) -> u64| {
         Count::ALL.iter().map(|count| (count.name(), value(*count))).collect::<BTreeMap<_, _>>()
     };
     let milliseconds = |quantile| row.acquire_quantile_ns(quantile).map(|ns| ns as f64 / 1e6);
     let parameters = scenario.parameters_of(row.row.lock);
-    let differs = |own: &&Parameter| scenario.parameters.get(&own.name).is_none_or(|it| it.span != own.span);
-    let readings = || Measure::ALL.iter().filter_map(|&it| Some((it.name(), row.measure(it)?)));
+    let differs =
+        |own: &&Parameter| scenario.parameters.get(&own.name).is_none_or(|common| common.span != own.span);
+    let readings =
+        || Measure::ALL.iter().filter_map(|&measure| Some((measure.name(), row.measure(measure)?)));
     let config = scenario.run_config(row.row, 0);
+    let [acquiring_ns, releasing_ns] = row.lock_ns;
+    // A seed does not reproduce a run on real servers, so that can be replayed only if it was saved.
+    let can_replay = scenario.measurement().is_none_or(|measurement| measurement.saved_in.is_some());
     RowDocument {
         lock: row.row.lock.name,
         fence: fence_name(row.row.fence),
@@ -228,19 +236,22 @@ fn row_document(scenario: &Scenario, row: &RowResult, basis: Basis, program: &Pr
         operations: row.operations,
         jobs_planned: row.planned_jobs,
         faults: scenario.faults_of(row.row.lock).iter().zip(&row.faults).map(fault_document).collect(),
-        totals: counted(&|count| row.tally(count).total),
+        totals: by_count(&|count| row.tally(count).total),
         double_holder_ms: row.double_holder_ns / 1_000_000,
         double_grant_ms: row.double_grant_ns / 1_000_000,
-        acquiring_ms: row.lock_ns[0] / 1_000_000,
-        releasing_ms: row.lock_ns[1] / 1_000_000,
+        acquiring_ms: acquiring_ns / 1_000_000,
+        releasing_ms: releasing_ns / 1_000_000,
         all_workers_ms: row.all_workers_ns / 1_000_000,
         max_holders: row.max_holders,
         cut_off: row.cut_off,
         acquire_ms: Quantiles { p50: milliseconds(0.50), p99: milliseconds(0.99) },
-        availability: readings().map(|(name, it)| (name, it.value)).collect(),
-        lower_bounds: readings().filter(|(_, it)| it.is_lower_bound).map(|(name, _)| name).collect(),
+        availability: readings().map(|(name, reading)| (name, reading.value)).collect(),
+        lower_bounds: readings()
+            .filter(|(_, reading)| reading.is_lower_bound)
+            .map(|(name, _)| name)
+            .collect(),
         uncontended_runs: row.uncontended_runs(),
-        seeds_with: counted(&|count| row.tally(count).seeds),
+        seeds_with: by_count(&|count| row.tally(count).seeds),
         ci95: Count::ALL.iter().map(|count| (count.name(), row.interval(*count))).collect(),
         contract: row.contract,
         claim: basis.claim(),
@@ -253,14 +264,14 @@ fn row_document(scenario: &Scenario, row: &RowResult, basis: Basis, program: &Pr
         parameters: parameters
             .iter()
             .filter(differs)
-            .map(|it| (it.name.clone(), it.written.clone()))
+            .map(|parameter| (parameter.name.clone(), parameter.written.clone()))
             .collect(),
         blame: Party::ALL.iter().map(|party| (party.name(), row.blamed_seeds(*party))).collect(),
         broken_assumptions: row.assumptions,
         digest: row.digest(),
         reproduce: row
             .first_violating_seed
-            .filter(|_| scenario.measurement().is_none_or(|it| it.saved_in.is_some()))
+            .filter(|_| can_replay)
             .map(|seed| flags_for_json(&command_line::replay(program, scenario, row.row, Example::of(seed)))),
     }
 }

@@ -1,4 +1,4 @@
-//! Saved runs: a directory with `run.json` and `history.jsonl`.
+//! Writes and reads saved runs. Each is a directory with `run.json` and `history.jsonl`.
 //!
 //! `run.json` holds every input of the run (scenario text, row, seed and fault schedule) and the digest of its
 //! history. To run an edited schedule, remove `digest`, because the history will differ.
@@ -336,7 +336,10 @@ impl SavedRun {
     /// they fail, is not reproduced.
     #[doc(hidden)]
     pub fn is_reproduced(&self) -> bool {
-        let simulate = || Some(run_seed(&self.restore(Path::new("")).ok()?.2).ok()?.digest);
+        let simulate = || {
+            let (_, _, config) = self.restore(Path::new("")).ok()?;
+            run_seed(&config).ok().map(|result| result.digest)
+        };
         panic::caught(simulate).is_ok_and(|digest| digest.is_some() && digest == self.digest)
     }
 
@@ -353,9 +356,11 @@ impl SavedRun {
             return Err(SavedError::Schema { path, found: header.schema });
         }
         let ours = env!("CARGO_PKG_VERSION");
+        // This version reads every file of its predecessors, so one of those that it cannot read is damaged.
+        let is_newer_or_other_series =
+            patch_number(&header.version).is_none_or(|found| Some(found) > patch_number(ours));
         match parsed(&path, &text) {
-            // This version reads every file of its predecessors, so one that it cannot read is damaged.
-            Err(_) if patch_number(&header.version).is_none_or(|found| Some(found) > patch_number(ours)) => {
+            Err(_) if is_newer_or_other_series => {
                 Err(SavedError::Version { path, found: header.version, ours })
             }
             file => file,
@@ -386,15 +391,17 @@ impl SavedRun {
             }
         })?;
         let mut config = scenario.run_config(row, self.seed);
+        // The schedule may have been edited, so it is validated like that of a scenario file.
         for (index, fault) in self.faults.iter().enumerate() {
-            let wrong = |message| SavedError::Fault { path: path.clone(), number: index + 1, message };
+            let invalid = |message| SavedError::Fault { path: path.clone(), number: index + 1, message };
             let scene = Scene::of([config.lock], [config.workload], Span::exactly(config.clients.into()));
-            valid::check(&exactly(fault), &scene).map_err(wrong)?;
+            valid::check(&exactly(fault), &scene).map_err(invalid)?;
         }
         config.faults.clone_from(&self.faults);
         Ok((scenario, row, config))
     }
 
+    /// Returns the row that the run names, or `None` if a name is unknown or the three cannot be combined.
     fn row(&self) -> Option<Row> {
         use fencepost_models::catalogue::{fence, lock, workload};
         let lock = lock(&self.lock)?;
@@ -420,6 +427,7 @@ fn read_run_file(path: &Path) -> Result<(String, Vec<u8>), SavedError> {
     }
 }
 
+/// Parses the text of a `run.json`. `path` is for the error.
 fn parsed<T: DeserializeOwned>(path: &str, text: &[u8]) -> Result<T, SavedError> {
     serde_json::from_slice(text).map_err(|error| {
         let is_list = text.trim_ascii_start().starts_with(b"[");

@@ -1,4 +1,4 @@
-//! Atomic file replacement.
+//! Writes a file atomically, so that a failed or interrupted write leaves the old content in place.
 
 use std::fs::{self, File, Metadata};
 use std::io::{self, BufWriter, ErrorKind, Write};
@@ -66,24 +66,24 @@ fn regular_file(path: &Path) -> io::Result<Option<Metadata>> {
 
 /// Creates a temporary file in the directory of `path`.
 fn temporary_for(path: &Path) -> io::Result<NamedTempFile> {
-    let directory = path.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let name = path
         .file_name()
         .ok_or_else(|| io::Error::new(ErrorKind::InvalidInput, "the path has no file name"))?;
     // Stay within the 255-byte limit on file names.
     let short: String = name.to_string_lossy().chars().take(40).collect();
-    let mut new = tempfile::Builder::new();
+    let mut builder = tempfile::Builder::new();
     let prefix = format!(".{short}.");
-    new.prefix(&prefix).suffix(".part");
-    use_default_permissions(&mut new);
-    new.tempfile_in(directory)
+    builder.prefix(&prefix).suffix(".part");
+    use_default_permissions(&mut builder);
+    builder.tempfile_in(directory)
 }
 
 /// Lets the umask determine the permissions, as for any new file.
 #[cfg(unix)]
-fn use_default_permissions(new: &mut tempfile::Builder<'_, '_>) {
+fn use_default_permissions(builder: &mut tempfile::Builder<'_, '_>) {
     use std::os::unix::fs::PermissionsExt;
-    new.permissions(std::fs::Permissions::from_mode(0o666));
+    builder.permissions(std::fs::Permissions::from_mode(0o666));
 }
 
 #[cfg(not(unix))]

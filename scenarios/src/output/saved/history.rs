@@ -60,10 +60,10 @@ pub fn is_history_of(path: &Path, run: &RunOutput) -> Result<bool, HistoryMismat
         }
         Err(error) => return Err(unreadable(error)),
     }
-    let mut comparison = Comparison(File::open(path).map_err(unreadable)?);
-    if jsonl::write(&run.header, &run.entries, &mut comparison).is_ok()
-        && matches!(comparison.0.read(&mut [0]), Ok(0))
-    {
+    // The usual case, an equal file, is compared as a stream. Only a difference needs both texts in memory.
+    let mut writer = ComparingWriter { file: File::open(path).map_err(unreadable)? };
+    let starts_with_history = jsonl::write(&run.header, &run.entries, &mut writer).is_ok();
+    if starts_with_history && matches!(writer.file.read(&mut [0]), Ok(0)) {
         return Ok(true);
     }
     let mut expected = Vec::new();
@@ -71,26 +71,28 @@ pub fn is_history_of(path: &Path, run: &RunOutput) -> Result<bool, HistoryMismat
     let mut found = Vec::new();
     // Read slightly past the expected length, to detect and quote trailing data.
     let file = File::open(path).map_err(unreadable)?;
-    file.take(expected.len() as u64 + WINDOW).read_to_end(&mut found).map_err(unreadable)?;
+    file.take(expected.len() as u64 + EXCERPT_BYTES).read_to_end(&mut found).map_err(unreadable)?;
     let at = expected.iter().zip(&found).take_while(|(a, b)| a == b).count();
-    let start = expected[..at].iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
+    let line_start = expected[..at].iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
     Err(HistoryMismatch::Differs {
         path: path.to_owned(),
         line: 1 + expected[..at].iter().filter(|byte| **byte == b'\n').count(),
-        column: 1 + at - start,
-        found: around(&found, start, at),
-        expected: around(&expected, start, at),
-        fault: fault(path).map_err(unreadable)?,
+        column: 1 + at - line_start,
+        found: excerpt(&found, line_start, at),
+        expected: excerpt(&expected, line_start, at),
+        fault: invalidity(path).map_err(unreadable)?,
     })
 }
 
 /// A writer that fails unless its input equals the next bytes of a file.
-struct Comparison(File);
+struct ComparingWriter {
+    file: File,
+}
 
-impl Write for Comparison {
+impl Write for ComparingWriter {
     fn write(&mut self, expected: &[u8]) -> io::Result<usize> {
         let mut found = vec![0; expected.len()];
-        self.0.read_exact(&mut found)?;
+        self.file.read_exact(&mut found)?;
         if found == expected { Ok(found.len()) } else { Err(ErrorKind::InvalidData.into()) }
     }
 
@@ -99,27 +101,29 @@ impl Write for Comparison {
     }
 }
 
-/// The number of bytes shown before the first difference, out of `WINDOW` in total.
-const BEFORE: usize = 40;
-const WINDOW: u64 = 100;
+/// The greatest length of an excerpt, in bytes.
+const EXCERPT_BYTES: u64 = 100;
+/// The part of an excerpt that precedes the first difference, in bytes.
+const CONTEXT_BYTES: usize = 40;
 
-/// Returns an excerpt around byte `at` of the line that begins at `start`.
-fn around(text: &[u8], start: usize, at: usize) -> String {
-    if start >= text.len() {
+/// Returns an excerpt around byte `at` of the line that begins at `line_start`.
+fn excerpt(text: &[u8], line_start: usize, at: usize) -> String {
+    if line_start >= text.len() {
         return "nothing, it ends before this line".to_owned();
     }
-    let end = text[start..].iter().position(|byte| *byte == b'\n').map_or(text.len(), |end| start + end);
-    let from = at.saturating_sub(BEFORE).max(start);
-    let to = end.min(from + WINDOW as usize);
+    let end =
+        text[line_start..].iter().position(|byte| *byte == b'\n').map_or(text.len(), |end| line_start + end);
+    let from = at.saturating_sub(CONTEXT_BYTES).max(line_start);
+    let to = end.min(from + EXCERPT_BYTES as usize);
     let shown = String::from_utf8_lossy(&text[from.min(to)..to]);
     let shown: String = shown.chars().map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect();
-    let (left, right) = (if from > start { "…" } else { "" }, if to < end { "…" } else { "" });
+    let (left, right) = (if from > line_start { "…" } else { "" }, if to < end { "…" } else { "" });
     let cut = if end == text.len() { " (end of file)" } else { "" };
     format!("{left}{shown}{right}{cut}")
 }
 
 /// Returns the parse error or contradiction in a history file, if any.
-fn fault(path: &Path) -> io::Result<Option<String>> {
+fn invalidity(path: &Path) -> io::Result<Option<String>> {
     let lines = |Contradiction { earlier, later, .. }: &Contradiction| {
         let places = [earlier, later].into_iter().flatten().filter_map(|place| place.line);
         places.map(|line| quoted_line(path, line)).collect::<io::Result<String>>()
@@ -127,15 +131,18 @@ fn fault(path: &Path) -> io::Result<Option<String>> {
     Ok(match jsonl::analyse(BufReader::new(File::open(path)?)) {
         Ok(_) => None,
         Err(HistoryError::Read(error)) => Some(format!("invalid history: {error}")),
-        Err(HistoryError::Contradiction(it)) => Some(format!("it contradicts itself: {it}{}", lines(&it)?)),
+        Err(HistoryError::Contradiction(contradiction)) => {
+            Some(format!("it contradicts itself: {contradiction}{}", lines(&contradiction)?))
+        }
     })
 }
 
+/// Returns the beginning of the line with this 1-based number, as a further line of an error message.
 fn quoted_line(path: &Path, line: u64) -> io::Result<String> {
     use std::io::BufRead;
     let index = usize::try_from(line).unwrap_or(usize::MAX).saturating_sub(1);
     let text = BufReader::new(File::open(path)?).split(b'\n').nth(index).transpose()?.unwrap_or_default();
-    let shown: String = String::from_utf8_lossy(&text).chars().take(WINDOW as usize).collect();
+    let shown: String = String::from_utf8_lossy(&text).chars().take(EXCERPT_BYTES as usize).collect();
     let cut = if shown.len() < text.len() { "…" } else { "" };
     Ok(format!("\n  line {line}: {shown}{cut}"))
 }

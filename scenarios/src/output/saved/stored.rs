@@ -1,4 +1,6 @@
 //! Opens the history of a saved run without simulating it again.
+//!
+//! That is the only way to replay a run on real servers, or one that the current models do not reproduce.
 
 use std::fs;
 use std::path::{Path, PathBuf};

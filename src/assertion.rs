@@ -1,4 +1,4 @@
-//! One-call assertions for `#[test]` functions.
+//! Assertions with which a user's `#[test]` checks a custom lock in one call, by a scenario or by a hunt.
 
 use anyhow::{bail, ensure};
 use fencepost_models::catalogue::{Catalogue, LOCKS};
@@ -58,6 +58,7 @@ pub fn assert_no_defects(lock: LockInfo) {
     }
 }
 
+/// Runs the hunt of [`assert_no_defects`], and returns its summary.
 fn search(lock: LockInfo) -> anyhow::Result<String> {
     install(lock)?;
     let hunt = Hunt::new(&hunt::defaults(), &Request::for_defects(lock.name))?;
@@ -74,6 +75,7 @@ fn search(lock: LockInfo) -> anyhow::Result<String> {
     Ok(summary)
 }
 
+/// Adds a custom lock to the catalogue, because scenarios and hunts look locks up by name.
 fn install(lock: LockInfo) -> anyhow::Result<()> {
     if !LOCKS.contains(&lock) {
         Catalogue::builtin().with(lock)?.install()?;
@@ -81,6 +83,7 @@ fn install(lock: LockInfo) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Runs the scenario of [`assert_safe`], and returns its summary.
 fn check(lock: LockInfo, scenario: &str, fence: &str) -> anyhow::Result<String> {
     install(lock)?;
     let scenario = builtin::load(scenario)?;
@@ -96,11 +99,11 @@ fn check(lock: LockInfo, scenario: &str, fence: &str) -> anyhow::Result<String> 
     let worst = results.rows.iter().map(|row| Basis::of(row).claim()).min();
     if worst == Some(Claim::Fails) {
         let total = |count| results.rows.iter().map(|row| row.tally(count).total).sum::<u64>();
-        let counts = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits]
+        let counts: Vec<String> = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits]
             .into_iter()
-            .filter(|it| total(*it) > 0);
-        let counts =
-            Vec::from_iter(counts.map(|it| format!("{} {}", total(it), it.name().replace('_', " "))));
+            .filter(|&count| total(count) > 0)
+            .map(|count| format!("{} {}", total(count), count.name().replace('_', " ")))
+            .collect();
         bail!("{}\n\n{summary}", counts.join(", "));
     }
     ensure!(

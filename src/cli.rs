@@ -8,6 +8,7 @@ mod input;
 mod interrupt;
 mod list;
 mod live;
+mod loading;
 mod manual;
 mod matrix;
 mod merge;
@@ -135,13 +136,14 @@ pub fn run(catalogue: Catalogue) -> ExitCode {
         return ExitCode::from(Exit::BadInput.code());
     }
     let definition = welcome::with_questions(Cli::command(), &Screen::new(ColorMode::Auto, false));
-    let cli = match definition.try_get_matches().and_then(|it| Cli::from_arg_matches(&it)) {
+    let cli = match definition.try_get_matches().and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
-        // A usage error quotes the arguments.
+        // A usage error quotes the arguments, so it goes through `Screen`, which escapes them.
         Err(error) if error.use_stderr() => {
             Screen::new(ColorMode::Auto, false).error(error.render().to_string().trim_end());
             return ExitCode::from(Exit::BadInput.code());
         }
+        // clap returns the text of --help and --version as an error too.
         Err(help) => {
             let write_failed = help.print().is_err_and(|error| error.kind() != ErrorKind::BrokenPipe);
             return ExitCode::from(if write_failed { Exit::BadInput.code() } else { 0 });

@@ -1,4 +1,6 @@
-//! `fencepost audit`: faults each request of a real lock library, and prints its report card.
+//! `fencepost audit`: injects a fault at each request of a real lock library, and prints its report card.
+//!
+//! The same command audits a team's own job. `job` takes over if any of its flags is given.
 
 mod consent;
 mod job;
@@ -67,10 +69,11 @@ impl Arguments {
     }
 }
 
-fn check(name: &str) -> anyhow::Result<Check> {
+/// Looks up a check that `--allow` names.
+fn check_named(name: &str) -> anyhow::Result<Check> {
     Check::named(name.trim()).ok_or_else(|| {
-        let names = Vec::from_iter(Check::ALL.iter().map(|it| it.name()));
-        let nearest = did_you_mean(name, names.iter().copied()).map(|it| format!(": {it}"));
+        let names = Vec::from_iter(Check::ALL.iter().map(|check| check.name()));
+        let nearest = did_you_mean(name, names.iter().copied()).map(|suggestion| format!(": {suggestion}"));
         anyhow!(
             "--allow {name}: there is no such check{}\navailable: {}",
             nearest.unwrap_or_default(),
@@ -84,7 +87,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     if arguments.job.is_used() {
         return job::run(arguments, screen).map(Exit::code);
     }
-    let allowed: Vec<_> = arguments.allow.iter().map(|it| check(it)).collect::<Result<_, _>>()?;
+    let allowed: Vec<_> = arguments.allow.iter().map(|name| check_named(name)).collect::<Result<_, _>>()?;
     let lease = arguments.lease.map(|ns| Duration::from_nanos(ns.unsigned_abs()));
     let auditor =
         Auditor::new(arguments.subject.subject()?, lease, arguments.parallel.map(usize::from), threads)?;
@@ -94,12 +97,9 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
             outputs.has_text(),
             "--print-design and another output both write to stdout\nname a file for the other"
         );
-        arguments
-            .subject
-            .server
-            .as_deref()
-            .map_or(Ok(()), DesignFile::check_server)
-            .map_err(|it| anyhow!(it))?;
+        if let Some(server) = &arguments.subject.server {
+            DesignFile::check_server(server).map_err(|why| anyhow!(why))?;
+        }
     }
     interrupt::listen()?;
     let exit = match measure(&auditor, &allowed, screen) {
@@ -126,7 +126,7 @@ fn publish(audit: &Audit, outputs: &Outputs, arguments: &Arguments, screen: &mut
     outputs.write(Flag::Markdown, screen, || markdown(audit));
     outputs.write(Flag::Report, screen, || page::audit::page(audit));
     // A stale allowance would hide the return of a defect.
-    for result in audit.results.iter().filter(|it| it.is_allowed && !audit.interrupted) {
+    for result in audit.results.iter().filter(|result| result.is_allowed && !audit.interrupted) {
         let problem = match result.status {
             Status::Passed => "is not needed: that check passed",
             Status::NotTested => "is not needed: that check was not tested",
@@ -139,13 +139,16 @@ fn publish(audit: &Audit, outputs: &Outputs, arguments: &Arguments, screen: &mut
         return print_design(audit, outputs, screen);
     }
     let text = if arguments.verbose { terminal::audit::verbose } else { terminal::audit::text };
-    outputs.finish(audit.exit(), screen, |it| text(audit, it.width, it.colour))
+    outputs.finish(audit.exit(), screen, |screen| text(audit, screen.width, screen.colour))
 }
 
+/// Prints the design file of `--print-design`. The result is at best inconclusive if the audit cannot yield one.
 fn print_design(audit: &Audit, outputs: &Outputs, screen: &mut Screen) -> Exit {
     match DesignFile::new(audit) {
         Ok(file) => {
-            file.warnings.iter().for_each(|it| outputs.note(wrapped(it, screen.width, "", "  ")));
+            for warning in &file.warnings {
+                outputs.note(wrapped(warning, screen.width, "", "  "));
+            }
             outputs.finish(audit.exit(), screen, |_| file.text)
         }
         Err(error) => {

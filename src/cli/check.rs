@@ -1,4 +1,8 @@
 //! `fencepost check`: checks recorded histories for linearizability and double holders.
+//!
+//! A log or a Jepsen history goes to `fencepost-logs`. A history in Fencepost's own format also has the service's
+//! view, so `own` checks it against the lock contract. A history that cannot be read does not stop the others, and
+//! the exit code is the most severe of all.
 
 mod arguments;
 mod document;
@@ -30,12 +34,14 @@ const DETAILED_MAX: usize = 20;
 struct Checked {
     exit: Exit,
     text: String,
+    /// Its entry in the JSON output.
     document: Value,
+    /// Its section of the HTML page, if there is one.
     part: Option<Part>,
 }
 
 /// The settings that all histories of one invocation share.
-struct Job<'a> {
+struct Checker<'a> {
     arguments: &'a Arguments,
     outputs: &'a Outputs,
     options: Options,
@@ -64,17 +70,19 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let outputs = Outputs::open(&flags, histories.iter().flat_map(|(_, files)| files))?;
     let is_short = screen.is_quiet() || histories.len() > DETAILED_MAX;
     let view = View { width: screen.width, colour: screen.colour, is_short };
-    let job = Job { arguments, outputs: &outputs, options, view, is_quiet: screen.is_quiet() };
+    let checker = Checker { arguments, outputs: &outputs, options, view, is_quiet: screen.is_quiet() };
     let (mut exit, mut verdicts, mut parts) = (Exit::AsExpected, Vec::new(), Vec::new());
     for (name, files) in &histories {
-        let checked =
-            job.check(name, files, screen).unwrap_or_else(|error| job.without_verdict(name, &error, screen));
+        let checked = checker
+            .check(name, files, screen)
+            .unwrap_or_else(|error| checker.without_verdict(name, &error, screen));
         outputs.print(screen, |_| checked.text);
         exit = exit.and(checked.exit);
         verdicts.push(checked.document);
         parts.extend(checked.part);
     }
-    if !arguments.no_merge && verdicts.iter().filter(|it| it.get("grants").is_some()).count() > 1 {
+    // Only the entry of a log with lock operations has `grants`.
+    if !arguments.no_merge && verdicts.iter().filter(|verdict| verdict.get("grants").is_some()).count() > 1 {
         screen.note("note: each file was checked alone; --merge finds double holders across files");
     }
     let document = json!({ "schema": "fencepost.check/1", "histories": verdicts, "exit_code": exit.code() });
@@ -83,13 +91,14 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     Ok(outputs.report(exit, screen).code())
 }
 
-impl Job<'_> {
+impl Checker<'_> {
     fn check(&self, name: &str, files: &[PathBuf], screen: &mut Screen) -> anyhow::Result<Checked> {
         let mut sources = inputs::open(files, self.options.budget.memory, self.is_quiet)?;
         if sources.iter().any(own::is_native) {
             let [source] = &sources[..] else {
                 bail!("--merge does not apply to histories in Fencepost's own format")
             };
+            // With --model, only the lock operations are checked, like those of any other history.
             if self.options.model.is_none() {
                 if let Some(path) = &self.arguments.export {
                     self.export(&[own::lock_operations(source)?], path, screen)?;
@@ -103,25 +112,23 @@ impl Job<'_> {
         }
         let report = fencepost_logs::check(&sources, &self.options)?;
         let checked = Checked {
-            exit: code(report.status()),
+            exit: exit_of(report.status()),
             text: recorded(name, &report, self.view)
                 + &next_step(&report, &screen.program, self.view)
                 + &require::hint(&self.arguments.require, &report, self.view),
             document: document::of(name, &report, self.arguments.json.is_some()),
             part: self.arguments.report.is_some().then(|| Part::recorded(name, &report)),
         };
-        let is_shared = report.holders.as_ref().is_some_and(|it| it.is_shared);
-        let may_exceed = |count: &str| report.may_exceed(count);
-        require::apply(
-            &self.arguments.require,
-            |count| report.count(count),
-            is_shared,
-            may_exceed,
-            checked,
-            self.view,
-        )
+        let counts = require::Counts {
+            bounds: &|count| report.count(count),
+            may_exceed: &|count| report.may_exceed(count),
+            is_shared: report.holders.as_ref().is_some_and(|holders| holders.is_shared),
+        };
+        require::apply(&self.arguments.require, &counts, checked, self.view)
     }
 
+    /// Describes a history that could not be checked. One that is too large is inconclusive, and any other is bad
+    /// input.
     fn without_verdict(&self, name: &str, error: &anyhow::Error, screen: &Screen) -> Checked {
         // An error can quote any field of a record.
         let why = Secrets::inherited().redact(&format!("{error:#}"));
@@ -141,8 +148,9 @@ impl Job<'_> {
 
     /// Converts a history to the format that the extension of `to` selects.
     fn export(&self, sources: &[Source<'_>], to: &Path, screen: &mut Screen) -> anyhow::Result<()> {
-        let (events, mut text) = (|| fencepost_logs::events(sources, &self.options), Vec::new());
-        match to.extension().and_then(|it| it.to_str()) {
+        let events = || fencepost_logs::events(sources, &self.options);
+        let mut text = Vec::new();
+        match to.extension().and_then(|extension| extension.to_str()) {
             Some("jsonl") => write_jsonl(&events()?, &mut text)?,
             Some("edn") => write_edn(&events()?, &mut text)?,
             _ => bail!("--export {}: the name must end with .jsonl or .edn", to.display()),
@@ -152,7 +160,7 @@ impl Job<'_> {
     }
 }
 
-fn code(status: Status) -> Exit {
+fn exit_of(status: Status) -> Exit {
     match status {
         Status::Ok => Exit::AsExpected,
         Status::Illegal => Exit::Safety,

@@ -1,4 +1,7 @@
 //! `fencepost hunt`: searches for failures that no scenario scripts.
+//!
+//! A hunt can run for hours, so it rewrites its `--json` file as it goes. That file is both the result and the
+//! checkpoint from which `--resume` continues.
 
 pub(super) mod outputs;
 mod progress;
@@ -11,13 +14,12 @@ use anyhow::{Context, bail};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use fencepost_scenarios::hunt::{self, Allowance, Budget, Hunt, MAX_FAULTS, Property, Report, Request};
-use fencepost_scenarios::runner::Options;
 use fencepost_scenarios::shard::Shard;
 
 use super::output::Flag;
 use super::overrides;
 use super::screen::Screen;
-use super::{interrupt, scenario, values};
+use super::{interrupt, loading, values};
 use outputs::{OutputArguments, checkpoint, publish};
 use progress::Progress;
 
@@ -33,7 +35,7 @@ pub(super) struct Arguments {
     #[arg(long, required_unless_present_any = ["scenario", "library"])]
     lock: Option<String>,
     /// The client library to test, with its own defaults (see `fencepost list libraries`)
-    #[arg(long, conflicts_with = "lock", value_parser = scenario::library)]
+    #[arg(long, conflicts_with = "lock", value_parser = values::library)]
     library: Option<String>,
     /// Fence mode [default: off, or the scenario's first]
     #[arg(long)]
@@ -75,18 +77,20 @@ pub(super) struct Arguments {
     outputs: OutputArguments,
 }
 
+/// Returns a parser that accepts the names of `all`, and lists them in the help.
 fn one_of<T: Copy + Send + Sync>(
     all: &'static [T],
     name: fn(T) -> &'static str,
 ) -> impl TypedValueParser<Value = T> {
-    let named =
-        move |text: String| *all.iter().find(|it| name(**it) == text).expect("clap has checked the name");
-    PossibleValuesParser::new(all.iter().map(|it| name(*it))).map(named)
+    let named = move |text: String| {
+        *all.iter().find(|choice| name(**choice) == text).expect("clap has checked the name")
+    };
+    PossibleValuesParser::new(all.iter().map(|choice| name(*choice))).map(named)
 }
 
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
     let hunt = prepare(arguments, screen)?;
-    let outputs = arguments.outputs.open(arguments.scenario.as_deref().and_then(scenario::file))?;
+    let outputs = arguments.outputs.open(arguments.scenario.as_deref().and_then(loading::file))?;
     let checkpoint_file = outputs.regular_file(Flag::Json);
     let timed = arguments.for_ns.map(|ns| Budget::Milliseconds(ns.unsigned_abs().div_ceil(1_000_000)));
     let budget = timed.or(arguments.seeds.map(Budget::Trials)).unwrap_or_else(|| hunt.default_budget());
@@ -103,13 +107,14 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     }
 
     interrupt::listen()?;
-    let options = Options { threads, stop: Some(&interrupt::INTERRUPTED), ..Options::default() };
-    let (mut progress, mut stored) = (Progress::new(screen), Instant::now());
+    let options = interrupt::run_options(threads);
+    let mut progress = Progress::new(screen);
+    let mut last_checkpoint = Instant::now();
     hunt.run(&mut report, &options, &mut |report| {
         progress.show(report, screen);
-        if stored.elapsed() >= CHECKPOINT {
+        if last_checkpoint.elapsed() >= CHECKPOINT {
             checkpoint(report, &outputs, screen);
-            stored = Instant::now();
+            last_checkpoint = Instant::now();
         }
     })?;
     drop(progress);
@@ -123,13 +128,14 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     Ok(exit.code())
 }
 
+/// Builds the hunt from the flags, and prints the notes on its client.
 fn prepare(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Hunt> {
     let scenario = match &arguments.scenario {
-        Some(name) => scenario::load(name, &arguments.set, arguments.library.as_slice(), screen)?,
+        Some(name) => loading::load(name, &arguments.set, arguments.library.as_slice(), screen)?,
         None => {
             let locks =
                 Vec::from_iter(arguments.library.as_deref().and_then(fencepost_models::catalogue::lock));
-            let set = overrides::in_own_names(&hunt::defaults(), &arguments.set, &locks)?;
+            let set = overrides::to_parameters(&hunt::defaults(), &arguments.set, &locks)?;
             overrides::with_overrides(hunt::defaults(), &set)?
         }
     };
@@ -144,14 +150,14 @@ fn prepare(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Hunt> {
     request.allow = arguments.allow.clone();
     request.max_faults = arguments.max_faults.into();
     let hunt = Hunt::new(&scenario, &request)?;
-    scenario::print_notes(&scenario.client_notes(&[hunt.row().lock]), screen);
+    screen.notes(&scenario.client_notes(&[hunt.row().lock]));
     Ok(hunt)
 }
 
 /// Fails if the file holds the results of another shard, which writing to it would lose.
 fn ensure_own_file(path: &Path, shard: Shard) -> anyhow::Result<()> {
     let stored = std::fs::read_to_string(path).ok().and_then(|text| Report::parse(&text).ok());
-    if let Some(other) = stored.map(|it| it.shard).filter(|it| *it != shard) {
+    if let Some(other) = stored.map(|report| report.shard).filter(|other| *other != shard) {
         bail!("--json {}: it holds shard {other}, not {shard}\ngive each shard its own file", path.display());
     }
     Ok(())

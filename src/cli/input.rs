@@ -12,10 +12,13 @@ use fencepost_scenarios::folder;
 use super::progress::reading;
 use super::screen::Screen;
 
+/// Returns the name by which messages refer to an input.
 pub(super) fn name(path: &Path) -> String {
     if path == Path::new("-") { "stdin".to_owned() } else { path.display().to_string() }
 }
 
+/// Opens an input so that it can be read several times. A regular file is opened again for each pass, and anything
+/// else is read into at most a quarter of `memory` bytes.
 pub(super) fn source<'p>(
     name: &str,
     path: &'p Path,
@@ -54,9 +57,9 @@ fn buffered<'p>(name: &str, pipe: impl Read, memory: usize) -> anyhow::Result<So
 
 /// Warns of each directory below `paths` that holds a wanted file, but is not searched.
 pub(super) fn warn_of_skipped(paths: &[PathBuf], is_wanted: fn(&Path) -> bool, screen: &Screen) {
-    let named = Vec::from_iter(paths.iter().filter_map(|it| it.canonicalize().ok()));
+    let named = Vec::from_iter(paths.iter().filter_map(|path| path.canonicalize().ok()));
     for skipped in paths.iter().flat_map(|path| folder::skipped_below(path, is_wanted)) {
-        if !skipped.canonicalize().is_ok_and(|it| named.contains(&it)) {
+        if !skipped.canonicalize().is_ok_and(|directory| named.contains(&directory)) {
             screen.note(&format!(
                 "warning: skipped {}, a hidden or linked directory\nto include it, name it on the command line",
                 skipped.display()

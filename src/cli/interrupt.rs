@@ -3,9 +3,15 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
+use fencepost_scenarios::runner::Options;
 
 /// Set by the first termination signal.
 pub(super) static INTERRUPTED: AtomicBool = AtomicBool::new(false);
+
+/// Returns the options for runs on `threads` threads that stop once [`INTERRUPTED`] is set.
+pub(super) fn run_options(threads: usize) -> Options {
+    Options { threads, stop: Some(&INTERRUPTED), ..Options::default() }
+}
 
 /// Signals within this window count as one: `timeout` and some CI runners signal both the process and its group.
 #[cfg(unix)]
@@ -22,6 +28,7 @@ pub(super) fn listen() -> anyhow::Result<()> {
     use signal_hook::iterator::Signals;
 
     let mut signals = vec![SIGINT, SIGTERM];
+    // A handler would undo `nohup`.
     signals.extend((!is_hangup_ignored()).then_some(SIGHUP));
     let mut signals = Signals::new(signals).context("cannot listen for Ctrl-C")?;
     let wait = move || {
@@ -48,6 +55,7 @@ pub(super) fn listen() -> anyhow::Result<()> {
 #[cfg(unix)]
 fn is_hangup_ignored() -> bool {
     let Ok(status) = std::fs::read_to_string("/proc/self/status") else { return true };
+    // The mask is hexadecimal, and has bit N-1 set if signal N is ignored.
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let mask = ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
     mask.is_none_or(|mask| mask & 1 << (signal_hook::consts::SIGHUP - 1) != 0)

@@ -41,17 +41,17 @@ impl TypedValueParser for TopicOrName {
     }
 
     fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
-        Some(Box::new(topics().map(|it| it.1)))
+        Some(Box::new(topics().map(|(_, value)| value)))
     }
 }
 
 fn topics() -> impl Iterator<Item = (Topic, PossibleValue)> {
-    Topic::value_variants().iter().filter_map(|it| Some((*it, it.to_possible_value()?)))
+    Topic::value_variants().iter().filter_map(|topic| Some((*topic, topic.to_possible_value()?)))
 }
 
 pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<u8> {
-    let builtins = builtin::all().iter().map(|it| it.scenario()).collect::<Result<Vec<_>, _>>()?;
-    let all = || Vec::from_iter(topics().flat_map(|it| it.0.groups(&builtins)));
+    let builtins = builtin::all().iter().map(|builtin| builtin.scenario()).collect::<Result<Vec<_>, _>>()?;
+    let all = || Vec::from_iter(topics().flat_map(|(topic, _)| topic.groups(&builtins)));
     let query = arguments.query.as_deref().map(str::to_lowercase);
     let groups = match &query {
         None if arguments.verbose => all(),
@@ -61,17 +61,20 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
             Err(_) => matching(all(), label_of_fence(query))?,
         },
     };
-    let is_detailed = |it: &Entry| arguments.verbose || query.as_ref().is_none_or(|query| *query == it.name);
+    // Details are shown for a name that was asked for exactly, and in the index, where they are the examples.
+    let is_detailed =
+        |entry: &Entry| arguments.verbose || query.as_ref().is_none_or(|query| *query == entry.name);
     let mut listing = Listing::default();
-    for Group { heading, entries, .. } in groups.iter().filter(|it| !it.entries.is_empty()) {
-        let item = |it: &Entry| match Item::new(&it.name, &it.summary) {
-            item if is_detailed(it) && !it.details.is_empty() => item.with_facts(it.details.join("\n")),
-            item => item,
+    for Group { heading, entries, .. } in groups.iter().filter(|group| !group.entries.is_empty()) {
+        let item = |entry: &Entry| {
+            let item = Item::new(&entry.name, &entry.summary);
+            let has_facts = is_detailed(entry) && !entry.details.is_empty();
+            if has_facts { item.with_facts(entry.details.join("\n")) } else { item }
         };
         listing.add(heading, entries.iter().map(item).collect());
     }
     let mut text = listing.text(screen.width, screen.colour);
-    let is_brief = query.is_none() || !groups.iter().flat_map(|it| &it.entries).all(is_detailed);
+    let is_brief = query.is_none() || !groups.iter().flat_map(|group| &group.entries).all(is_detailed);
     if is_brief && !arguments.verbose && !screen.is_quiet() {
         let hint =
             format!("`{} list NAME` describes one name, or finds those that contain it.", screen.program);
@@ -81,10 +84,12 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
     Ok(0)
 }
 
+/// Returns one entry for each topic, with its first few names.
 fn index(builtins: &[Scenario]) -> Group {
     let entries = topics().map(|(topic, value)| {
-        let names =
-            Vec::from_iter(topic.groups(builtins).into_iter().flat_map(|it| it.entries).map(|it| it.name));
+        let names = Vec::from_iter(
+            topic.groups(builtins).into_iter().flat_map(|group| group.entries).map(|entry| entry.name),
+        );
         let (first, rest) = names.split_at(EXAMPLES.min(names.len()));
         Entry {
             name: value.get_name().to_owned(),
@@ -95,26 +100,43 @@ fn index(builtins: &[Scenario]) -> Group {
     Group { heading: "Topics: list TOPIC".to_owned(), family: None, entries: entries.collect() }
 }
 
+/// The part of an entry in which a query is sought.
+#[derive(Clone, Copy)]
+enum Field {
+    Family,
+    Name,
+    Summary,
+}
+
+impl Field {
+    fn matches(self, query: &str, family: Option<&str>, entry: &Entry) -> bool {
+        match self {
+            Field::Family => family == Some(query),
+            Field::Name => entry.name.contains(query),
+            Field::Summary => entry.summary.to_lowercase().contains(query),
+        }
+    }
+}
+
 /// Keeps the lock family of this name, or else the names or the summaries that contain it. An exact match comes first.
 fn matching(mut groups: Vec<Group>, query: &str) -> anyhow::Result<Vec<Group>> {
+    // `redis*` names a family, as it does for --lock.
     let name = query.trim_end_matches('*');
-    type Test<'a> = &'a dyn Fn(Option<&str>, &Entry) -> bool;
-    let tests: [Test<'_>; 3] =
-        [&|family, _| family == Some(name), &|_, it| it.name.contains(name), &|_, it| {
-            it.summary.to_lowercase().contains(name)
-        }];
-    let entries = || groups.iter().flat_map(|group| group.entries.iter().map(|it| (group.family, it)));
-    let Some(is_wanted) = tests.iter().find(|test| entries().any(|(family, it)| test(family, it))) else {
-        let topics = Vec::from_iter(topics().map(|it| it.1));
-        let names = topics.iter().map(PossibleValue::get_name).chain(entries().map(|it| it.1.name.as_str()));
-        let nearest = did_you_mean(name, names).map(|it| format!(": {it}")).unwrap_or_default();
+    let entries = || groups.iter().flat_map(|group| group.entries.iter().map(move |entry| (group, entry)));
+    let has_match = |field: &Field| entries().any(|(group, entry)| field.matches(name, group.family, entry));
+    let Some(field) = [Field::Family, Field::Name, Field::Summary].into_iter().find(has_match) else {
+        let topics = Vec::from_iter(topics().map(|(_, value)| value));
+        let names =
+            topics.iter().map(PossibleValue::get_name).chain(entries().map(|(_, entry)| entry.name.as_str()));
+        let nearest =
+            did_you_mean(name, names).map(|suggestion| format!(": {suggestion}")).unwrap_or_default();
         bail!(
             "there is no topic or name `{query}`{nearest}\n`fencepost list` shows the topics, and docs/which-lock.md the nearest model of your lock"
         );
     };
-    groups
-        .iter_mut()
-        .for_each(|group| group.entries.retain(|it| it.name == query || is_wanted(group.family, it)));
-    groups.sort_by_key(|group| group.entries.iter().all(|it| it.name != query));
+    for group in &mut groups {
+        group.entries.retain(|entry| entry.name == query || field.matches(name, group.family, entry));
+    }
+    groups.sort_by_key(|group| group.entries.iter().all(|entry| entry.name != query));
     Ok(groups)
 }

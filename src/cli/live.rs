@@ -1,4 +1,7 @@
 //! `fencepost live`: runs a scenario on real servers and a real lock library.
+//!
+//! `fencepost-live` scales the scenario's times down and makes the runs. A seed does not reproduce a real run, so
+//! `--save` keeps every one. The scenario's expectations are not evaluated, but `--require` is.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -17,16 +20,16 @@ use fencepost_reports::terminal::pace::{Pace, Work};
 use fencepost_reports::terminal::summary::{Judgement, View};
 use fencepost_scenarios::internal::quoted;
 use fencepost_scenarios::judge::{self, Requirement};
-use fencepost_scenarios::runner::Options;
 use fencepost_scenarios::saved::SavedRun;
 use fencepost_scenarios::selection::RowFilter;
 use fencepost_scenarios::{Exit, Results, Scenario, json};
 
 use super::interrupt::{self, INTERRUPTED};
+use super::loading::{file, load};
 use super::output::{Flag, Outputs};
 use super::program;
 use super::progress::Progress;
-use super::scenario::{file, load, summary_form};
+use super::scenario::summary_form;
 use super::screen::Screen;
 use super::subject::SubjectArguments;
 use super::values;
@@ -95,7 +98,9 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let Arguments { save, json, junit, report, .. } = arguments;
     let flags = [(Flag::Save, save), (Flag::Json, json), (Flag::Junit, junit), (Flag::Report, report)];
     let outputs = Outputs::open(&flags, arguments.scenario.as_deref().and_then(file))?;
-    outputs.save_dir().map(|dir| ensure_no_runs(dir, &scenario)).transpose()?;
+    if let Some(dir) = outputs.save_dir() {
+        ensure_no_runs(dir, &scenario)?;
+    }
     interrupt::listen()?;
     let exit = match measure(&plan, &scenario, arguments, threads, &secrets, screen) {
         Ok((scenario, mut results)) => {
@@ -110,6 +115,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     Ok(exit.code())
 }
 
+/// Parses a requirement, and rejects one on a count that a real run cannot observe.
 fn requirement(text: &str) -> anyhow::Result<Requirement> {
     let requirement = Requirement::parse(text)?;
     ensure!(
@@ -137,6 +143,7 @@ fn plan(scenario: &Scenario, arguments: &Arguments) -> anyhow::Result<Plan> {
     )?)
 }
 
+/// Runs the plan. Returns the scaled scenario, which carries the measurement, and its results.
 fn measure(
     plan: &Plan,
     unscaled: &Scenario,
@@ -149,12 +156,14 @@ fn measure(
     let batch = Batch::new(plan, plan.control(&INTERRUPTED)?, arguments.parallel.map(usize::from), threads)?;
     let work = Work { name: unscaled.name.clone(), runs: batch.runs(), smaller: Vec::new() };
     let progress = Progress::paced(work, screen.is_quiet(), Pace::without_estimate);
-    let options = Options { threads, stop: Some(&INTERRUPTED), ..Options::default() };
+    let options = interrupt::run_options(threads);
     let (scenario, mut results, mut measurement) = batch.measure(&options, &|| progress.tick())?;
     if !arguments.require.is_empty() {
         judge::check_fault_sizes(unscaled, Some(plan.model()), &mut results, &options)?;
     }
-    measurement.arguments = std::env::args_os().skip(1).map(|it| it.to_string_lossy().into_owned()).collect();
+    // Reports quote the command and any error, so their secrets are masked here.
+    measurement.arguments =
+        std::env::args_os().skip(1).map(|argument| argument.to_string_lossy().into_owned()).collect();
     let mut placeholders = Placeholders::new(secrets, quoted);
     let words = measurement.arguments.iter().map(|argument| placeholders.quote(argument));
     measurement.redacted_arguments = Some(Vec::from_iter(words).join(" "));
@@ -174,7 +183,7 @@ fn publish(
 ) -> Exit {
     let failures = &if results.interrupted { Vec::new() } else { judge::requirements(required, results) };
     let judgement = Judgement { judged: false, required, failures };
-    let error = scenario.measurement().and_then(|it| it.error.as_ref());
+    let error = scenario.measurement().and_then(|measurement| measurement.error.as_ref());
     let exit = if error.is_some() { Exit::BadInput } else { judge::exit(results, failures) };
     let program = &screen.program.clone();
     outputs.write(Flag::Json, screen, || {
@@ -185,7 +194,9 @@ fn publish(
     if results.runs() > 0 {
         outputs.write(Flag::Report, screen, || page(scenario, results, &program::shared()));
         let view = View { width: screen.width, colour: screen.colour, took: None, program };
-        outputs.print(screen, |it| summary_form(arguments.verbose, it)(scenario, results, judgement, view));
+        outputs.print(screen, |screen| {
+            summary_form(arguments.verbose, screen)(scenario, results, judgement, view)
+        });
     }
     let exit = outputs.report(exit, screen);
     if results.interrupted {
@@ -201,7 +212,7 @@ fn publish(
 fn ensure_no_runs(dir: &Path, scenario: &Scenario) -> anyhow::Result<()> {
     let (flag, prefix) = (format!("--save {}", dir.display()), format!("{}-", scenario.name));
     let mut entries = dir.read_dir().context(flag.clone())?.flatten();
-    let is_used = entries.any(|it| it.file_name().to_string_lossy().starts_with(&prefix));
+    let is_used = entries.any(|entry| entry.file_name().to_string_lossy().starts_with(&prefix));
     ensure!(
         !is_used,
         "{flag}: it already has runs of {}\nremove them, or name another directory",

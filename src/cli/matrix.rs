@@ -8,13 +8,12 @@ use fencepost_reports::terminal::matrix::{View, text};
 use fencepost_reports::terminal::pace::Work;
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::matrix::{self, DUPLICATES, Document, Matrix, Part, SEEDS};
-use fencepost_scenarios::runner::Options;
 
 use super::interrupt;
 use super::output::{Flag, NO_INPUTS, Outputs};
 use super::program;
 use super::screen::Screen;
-use super::{scenario, values};
+use super::values;
 
 /// The seeds to suggest to a user who does not want to wait.
 const QUICK_SEEDS: u64 = 8;
@@ -29,7 +28,7 @@ pub(super) struct Arguments {
     #[arg(long = "lock", value_name = "LOCK")]
     locks: Vec<String>,
     /// Select a client library (see `fencepost list libraries`); repeatable
-    #[arg(long = "library", value_name = "LIBRARY", value_parser = scenario::library)]
+    #[arg(long = "library", value_name = "LIBRARY", value_parser = values::library)]
     libraries: Vec<String>,
     /// Save the counterexamples of each cell as scenario files in DIR
     #[arg(long, value_name = "DIR")]
@@ -46,27 +45,32 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
-    let (names, seeds) =
-        ([&arguments.locks[..], &arguments.libraries].concat(), arguments.seeds.unwrap_or(SEEDS));
+    let names = [&arguments.locks[..], &arguments.libraries].concat();
+    let seeds = arguments.seeds.unwrap_or(SEEDS);
     let parts = matrix::parts(&names, seeds)?;
     let flags =
         [(Flag::Save, &arguments.save), (Flag::Json, &arguments.json), (Flag::Report, &arguments.report)];
     let outputs = Outputs::open(&flags, NO_INPUTS)?;
     if let Some(part) = parts.last() {
-        scenario::print_notes(&part.scenario.client_notes(&part.scenario.locks), screen);
+        screen.notes(&part.scenario.client_notes(&part.scenario.locks));
     }
     interrupt::listen()?;
     let (program, duplicates_max) = (screen.program.clone(), arguments.duplicates);
     let view = View { width: screen.width, colour: screen.colour, duplicates_max, program: &program };
     let matrix = search(parts, seeds, threads, screen)?;
+    // The matrix has no expectations, so an anomaly does not fail the command.
     let exit = if matrix.interrupted { Exit::Interrupted } else { Exit::AsExpected };
     outputs.write(Flag::Json, screen, || Document::of(&matrix, duplicates_max, &program).text());
     outputs.write(Flag::Report, screen, || page(&matrix, duplicates_max, &program::shared()));
-    let evidence = || matrix.searches().flat_map(|search| &search.evidence);
-    evidence().for_each(|it| outputs.save_file(&it.file, &it.counterexample.scenario));
+    let all_evidence = || matrix.searches().flat_map(|search| &search.evidence);
+    for evidence in all_evidence() {
+        outputs.save_file(&evidence.file, &evidence.counterexample.scenario);
+    }
     let mut exit = outputs.finish(exit, screen, |_| text(&matrix, view));
-    for (it, error) in evidence().filter_map(|it| Some((it, it.counterexample.error.as_ref()?))) {
-        screen.error(&format!("internal error in {}, which --save writes: {}: {error}", it.file, it.cause));
+    for evidence in all_evidence() {
+        let Some(error) = &evidence.counterexample.error else { continue };
+        let (file, cause) = (&evidence.file, &evidence.cause);
+        screen.error(&format!("internal error in {file}, which --save writes: {cause}: {error}"));
         exit = exit.and(Exit::OurFault);
     }
     Ok(exit.code())
@@ -79,6 +83,6 @@ fn search(parts: Vec<Part>, seeds: u64, threads: usize, screen: &Screen) -> anyh
         runs: parts.iter().map(Part::runs).sum(),
         smaller,
     });
-    let options = Options { threads, stop: Some(&interrupt::INTERRUPTED), ..Options::default() };
+    let options = interrupt::run_options(threads);
     Ok(matrix::run(parts, seeds, &options, &|| progress.tick())?)
 }

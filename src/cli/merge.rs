@@ -1,4 +1,5 @@
-//! `fencepost merge`: joins the results of shards.
+//! `fencepost merge`: joins the `--json` files of the shards of a hunt or a suite. The first file's schema says
+//! which.
 
 use std::fs;
 use std::path::PathBuf;
@@ -13,7 +14,8 @@ use super::hunt::outputs::{OutputArguments, publish};
 use super::output::Flag;
 use super::screen::Screen;
 
-/// Shards that agree still merge, because a cluster's results may be read on another kind of machine.
+/// The note for shards that agree with each other, but not with this executable. They still merge,
+/// because a cluster's results may be read on another kind of machine.
 const OTHER_BUILD: &str = "these results come from another build: a custom lock may have changed since";
 
 #[derive(Debug, Args)]

@@ -56,6 +56,7 @@ pub(super) struct Outputs {
     /// Notes and errors wait for the end of the text, which would scroll them out of sight.
     notes: RefCell<Vec<String>>,
     errors: RefCell<Vec<anyhow::Error>>,
+    /// Whether printing has failed, after which the rest of the text is dropped.
     has_stdout_failed: Cell<bool>,
 }
 
@@ -86,7 +87,7 @@ impl Outputs {
         let mut outputs = Outputs {
             files: Vec::new(),
             save,
-            inputs: inputs.into_iter().filter_map(|it| canonical(it.as_ref()).ok()).collect(),
+            inputs: inputs.into_iter().filter_map(|input| canonical(input.as_ref()).ok()).collect(),
             notes: RefCell::default(),
             errors: RefCell::default(),
             has_stdout_failed: Cell::new(false),
@@ -100,9 +101,11 @@ impl Outputs {
         Ok(outputs)
     }
 
+    /// Fails if an output would replace another output, an input or a file that `--save` writes.
     fn ensure_unused(&self, Output { flag, path, target }: &Output) -> anyhow::Result<()> {
-        let is_whole = matches!(target, Target::InsteadOfText | Target::File(_));
-        if let Some(same) = self.files.iter().find(|it| is_whole && it.target == *target) {
+        // Two documents can follow each other in a pipe or a device, but not share a file or `-`.
+        let is_exclusive = matches!(target, Target::InsteadOfText | Target::File(_));
+        if let Some(same) = self.files.iter().find(|other| is_exclusive && other.target == *target) {
             let (first, second) = (same.flag.name(), flag.name());
             bail!("{first} and {second} name the same file: {}\ngive each its own file", path.display());
         }
@@ -119,7 +122,7 @@ impl Outputs {
     }
 
     fn find(&self, flag: Flag) -> Option<&Output> {
-        self.files.iter().find(|it| it.flag == flag)
+        self.files.iter().find(|output| output.flag == flag)
     }
 
     /// Returns `true` if no flag names a file.
@@ -129,12 +132,13 @@ impl Outputs {
 
     /// Returns `true` unless a document replaces the usual text on stdout.
     pub(super) fn has_text(&self) -> bool {
-        self.files.iter().all(|it| it.target != Target::InsteadOfText)
+        self.files.iter().all(|output| output.target != Target::InsteadOfText)
     }
 
     /// Returns the path of `flag` if it is a regular file, which each write replaces.
     pub(super) fn regular_file(&self, flag: Flag) -> Option<&Path> {
-        self.find(flag).filter(|it| matches!(it.target, Target::File(_))).map(|it| it.path.as_path())
+        let Output { path, target, .. } = self.find(flag)?;
+        matches!(target, Target::File(_)).then_some(path.as_path())
     }
 
     /// Returns the directory of `--save`.
@@ -156,7 +160,8 @@ impl Outputs {
     ) {
         let Some(Output { path, target, .. }) = self.find(flag) else { return };
         let is_page = matches!(flag, Flag::Report | Flag::Output);
-        let text = render().map_err(Into::into).map(|it| if is_page { escape::document(&it) } else { it });
+        let text =
+            render().map_err(Into::into).map(|text| if is_page { escape::document(&text) } else { text });
         let written = text.and_then(|text| target.write(&text, screen));
         if is_page && written.is_ok() {
             self.note(format!("wrote {}", path.display()));
@@ -173,7 +178,8 @@ impl Outputs {
     pub(super) fn save_file(&self, name: impl AsRef<Path>, text: &str) {
         self.save(|dir| {
             let path = dir.join(name);
-            if path.canonicalize().is_ok_and(|it| self.inputs.contains(&it)) {
+            // Saving an input again is harmless if that would not change it.
+            if path.canonicalize().is_ok_and(|file| self.inputs.contains(&file)) {
                 let is_same = fs::read(&path).is_ok_and(|old| old == text.as_bytes());
                 ensure!(is_same, "{}: {REPLACES_INPUT}\nname another directory", Flag::Save.with(&path));
                 return Ok(());
@@ -209,6 +215,7 @@ impl Outputs {
         self.notes.borrow_mut().push(note);
     }
 
+    /// Keeps an error for [`Outputs::report`]. A reader that has closed stdout, such as `head`, is no error.
     fn record(&self, result: anyhow::Result<()>) {
         self.errors.borrow_mut().extend(result.err().filter(|error| !error.is::<ClosedPipe>()));
     }
@@ -243,15 +250,16 @@ const REPLACES_INPUT: &str = "this would replace a file that the command reads";
 
 /// Returns `true` for the names of saved scenarios and of the files of a saved run.
 fn has_saved_name(file: &Path) -> bool {
-    file.extension().is_some_and(|it| it == "toml")
+    file.extension().is_some_and(|extension| extension == "toml")
         || file.ends_with("run.json")
         || file.ends_with("history.jsonl")
 }
 
+/// Creates the directory of `--save`, unless one of the output `files` is named like it or like one of its parents.
 fn create_save_dir(dir: &Path, files: &[(Flag, &Path)]) -> anyhow::Result<()> {
     let context = || Flag::Save.with(dir);
     let absolute = path::absolute(dir).with_context(context)?;
-    let is_in_the_way = |file: &Path| path::absolute(file).is_ok_and(|it| absolute.starts_with(it));
+    let is_in_the_way = |file: &Path| path::absolute(file).is_ok_and(|file| absolute.starts_with(file));
     if let Some((flag, file)) = files.iter().find(|(_, file)| is_in_the_way(file)) {
         bail!("{}: {} needs a directory there\nname another file", flag.with(file), context());
     }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use fencepost_scenarios::command_line::Program;
 
+/// Returns the program as the user started it, for commands that are printed to that user.
 pub(super) fn started() -> Program {
     named(|path| path)
 }
@@ -28,7 +29,7 @@ fn is_cargo_run(argv0: &str) -> bool {
     let package = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
     Path::new(argv0).parent().is_some_and(is_built)
         && env::var("CARGO_PKG_NAME").is_ok_and(|name| name == env!("CARGO_PKG_NAME"))
-        && package.is_some_and(|package| nearest_package().is_some_and(|it| it == package))
+        && package.is_some_and(|package| nearest_package() == Some(package))
 }
 
 /// Returns the nearest enclosing directory with a `Cargo.toml`.

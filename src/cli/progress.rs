@@ -1,4 +1,6 @@
-//! Progress reporting: a bar on a terminal, periodic lines otherwise.
+//! Shows on stderr how many runs have finished: as a bar on a terminal, and otherwise as periodic lines.
+//!
+//! A thread of its own prints the lines, so that they appear even while no run finishes.
 
 use std::io::{self, IsTerminal, Write};
 use std::sync::atomic::Ordering;
@@ -8,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use fencepost_reports::terminal::pace::{self, Pace, Work};
 use fencepost_scenarios::escape;
-use indicatif::{ProgressBar, ProgressState, ProgressStyle};
+use indicatif::{ProgressBar, ProgressFinish, ProgressState, ProgressStyle};
 
 use super::interrupt::INTERRUPTED;
 
@@ -20,6 +22,7 @@ pub(super) struct Progress {
     reporter: Option<(Sender<()>, JoinHandle<()>)>,
 }
 
+/// The interval at which the reporting thread checks for a message to print.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Progress {
@@ -69,6 +72,12 @@ pub(super) fn reading(bytes: u64, quiet: bool) -> ProgressBar {
     ProgressBar::new(bytes).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
 }
 
+/// Returns a spinner for work of unknown length. It is cleared when it is dropped.
+pub(super) fn spinner(quiet: bool) -> ProgressBar {
+    let spinner = if quiet { ProgressBar::hidden() } else { ProgressBar::new_spinner() };
+    spinner.with_finish(ProgressFinish::AndClear)
+}
+
 fn bar(work: &Work) -> ProgressBar {
     let beside = |state: &ProgressState, text: &mut dyn std::fmt::Write| {
         let runs = state.len().unwrap_or_default();
@@ -81,6 +90,7 @@ fn bar(work: &Work) -> ProgressBar {
     bar
 }
 
+/// Starts the thread that prints the messages of `pace`, and after Ctrl-C one notice instead.
 fn reporter(mut pace: Pace, bar: &ProgressBar) -> Option<(Sender<()>, JoinHandle<()>)> {
     let (sender, end) = mpsc::channel();
     let bar = bar.clone();

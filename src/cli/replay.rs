@@ -1,4 +1,7 @@
-//! `fencepost replay`: narrates one run.
+//! `fencepost replay`: narrates one run, of a scenario or from a saved directory.
+//!
+//! The run is simulated twice, and the digests must match each other and the saved one. A saved run that cannot be
+//! simulated, because it ran on real servers or the models have changed, is narrated from its stored history.
 
 use std::path::{Path, PathBuf};
 
@@ -27,9 +30,9 @@ use fencepost_scenarios::{Example, Exit, Row, Scenario};
 use fencepost_sim::fault::Fault;
 
 use super::example::default_run;
+use super::loading::{file, load};
 use super::output::{Flag, Outputs};
 use super::report::files_of;
-use super::scenario::{file, load};
 use super::screen::{ClosedPipe, Screen};
 use super::{steps, trace, values};
 
@@ -48,7 +51,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "LOCK")]
     lock: Option<String>,
     /// Library, instead of a lock (see `fencepost list libraries`)
-    #[arg(long, value_name = "LIBRARY", conflicts_with = "lock", value_parser = super::scenario::library)]
+    #[arg(long, value_name = "LIBRARY", conflicts_with = "lock", value_parser = values::library)]
     library: Option<String>,
     /// Fence mode [default: the first in the table]
     #[arg(long, value_name = "FENCE")]
@@ -98,7 +101,8 @@ struct Replay<'a> {
 
 pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<u8> {
     let path = Path::new(&arguments.run);
-    let is_saved = path.extension().is_some_and(|it| it == "json") || path.join("run.json").is_file();
+    let is_saved =
+        path.extension().is_some_and(|extension| extension == "json") || path.join("run.json").is_file();
     let inputs = if is_saved {
         files_of(path).to_vec()
     } else {
@@ -130,6 +134,7 @@ const OUTDATED: &str = "This build does not reproduce the run: a model has chang
                         run.json was edited. The story below is the stored one. Its title and its list of faults are \
                         quoted from run.json, and are not verified. To simulate run.json, remove `digest` from a copy.";
 
+/// Simulates a saved run again if this build can, and otherwise narrates its stored history.
 fn replay_saved(
     path: &Path,
     arguments: &Arguments,
@@ -138,11 +143,11 @@ fn replay_saved(
 ) -> anyhow::Result<Exit> {
     reject_row_flags(arguments, path)?;
     let (run, history) = (SavedRun::read(path)?, history_of(path));
-    let measured = SavedRun::measurement_notes(path)?;
+    let measurement_notes = SavedRun::measurement_notes(path)?;
     // A trace is not stored, so it takes a simulation.
-    let stored = run.digest.filter(|_| arguments.trace.is_none() && history.is_file());
-    if !measured.is_empty() {
-        let Some(digest) = stored else {
+    let stored_digest = run.digest.filter(|_| arguments.trace.is_none() && history.is_file());
+    if !measurement_notes.is_empty() {
+        let Some(digest) = stored_digest else {
             bail!(
                 "{}: this run was recorded on real servers and cannot be simulated\n\
                  replay it with its history.jsonl and `digest`, and without --trace",
@@ -152,7 +157,7 @@ fn replay_saved(
         return replay_stored(
             &run,
             &StoredHistory::read(&history, digest)?,
-            &measured,
+            &measurement_notes,
             arguments,
             outputs,
             screen,
@@ -160,7 +165,7 @@ fn replay_saved(
     }
     // The model revision cannot decide this, because a model can change where no pinned run shows it.
     let is_outdated = run.digest.is_some() && !SavedRun::is_from_this_build(path)? && !run.is_reproduced();
-    if let Some(digest) = stored.filter(|_| is_outdated) {
+    if let Some(digest) = stored_digest.filter(|_| is_outdated) {
         let stored = StoredHistory::read(&history, digest)?;
         let version = fencepost_scenarios::escape::name(&run.version);
         screen.note(&format!("saved by another build (version {version}): replaying the stored history"));
@@ -211,6 +216,7 @@ fn replay_stored(
     Ok(Exit::AsExpected)
 }
 
+/// Simulates and narrates a run, and verifies that it is deterministic and equals the saved one.
 fn simulate(
     simulation: &Simulation,
     arguments: &Arguments,
@@ -222,7 +228,7 @@ fn simulate(
         bail!("--step reads keys from stdin, so the scenario cannot come from there: name its file instead");
     }
     let contradicts = |contradiction| RunError::Contradiction { row: *row, seed: config.seed, contradiction };
-    let first = runner::run_seed(config).map_err(contradicts)?.digest;
+    let first_digest = runner::run_seed(config).map_err(contradicts)?.digest;
     let output = if arguments.trace.is_some() {
         let (output, steps) = trace::run(config);
         outputs.write(Flag::Trace, screen, || steps);
@@ -232,7 +238,7 @@ fn simulate(
     };
     let result = runner::judge(config, &output).map_err(contradicts)?;
     let RunOutput { workload, header, entries, .. } = &output;
-    let heading = heading(&SavedRun::new(scenario, *row, config, first), screen.width);
+    let heading = heading(&SavedRun::new(scenario, *row, config, first_digest), screen.width);
     let story = &Story::tested(Baseline::new(scenario, config, &result), &output, arguments.finding);
     let mut parts = render(
         &Replay { heading, workload, header, entries, analysis: &result.analysis, story },
@@ -243,19 +249,19 @@ fn simulate(
     if let (Some(advice), Some(command)) = (parts.last_mut(), fixed_replay(simulation, story, screen)) {
         *advice += &command;
     }
-    let check = match simulation.digest {
+    let verified = match simulation.digest {
         Some(digest) if digest == result.digest => verify_saved(simulation, &output, digest, screen)?,
         Some(_) => "not as saved",
         None => describe_unsaved(simulation, screen),
     };
     // An internal error is reported even if stdout is closed.
     let printed = if outputs.has_text() { narrate(&parts, arguments, screen) } else { Ok(false) };
-    if let Some(error) = digest_mismatch(result.digest, first, simulation.digest) {
+    if let Some(error) = digest_mismatch(result.digest, first_digest, simulation.digest) {
         screen.error(&error);
         return Ok(Exit::OurFault);
     }
     if printed? {
-        screen.print(&format!("\ndigest {} ({check})\n", result.digest.short()))?;
+        screen.print(&format!("\ndigest {} ({verified})\n", result.digest.short()))?;
     }
     Ok(Exit::AsExpected)
 }
@@ -339,6 +345,7 @@ fn describe_unsaved(simulation: &Simulation, screen: &Screen) -> &'static str {
     "the same on a second run"
 }
 
+/// Fails if a flag would change a saved run.
 fn reject_row_flags(arguments: &Arguments, path: &Path) -> anyhow::Result<()> {
     let Arguments { seed, lock, fence, workload, set, .. } = arguments;
     let given = [
@@ -362,6 +369,7 @@ fn reject_row_flags(arguments: &Arguments, path: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Loads the scenario, and selects the row and seed to narrate.
 fn select_run(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Simulation> {
     let scenario = load(&arguments.run, &arguments.set, arguments.library.as_slice(), screen)?;
     let list = |given: &Option<String>| given.iter().cloned().collect();
@@ -386,7 +394,7 @@ fn select_run(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Simulati
     if let (Some(lock), [_, _, ..]) = (&arguments.lock, &locks[..]) {
         bail!("--lock {lock} names several locks, but a run uses one: {}", locks.join(", "));
     }
-    super::scenario::print_notes(&scenario.client_notes(&[row.lock]), screen);
+    screen.notes(&scenario.client_notes(&[row.lock]));
     let config = scenario.run_config(row, seed);
     Ok(Simulation { scenario, row, config, digest: None, history: None })
 }
@@ -408,6 +416,7 @@ fn ensure_finding(number: usize, analysis: &Analysis) -> anyhow::Result<()> {
     }
 }
 
+/// Returns the title of a run and its faults. Those that cannot fire in its row come last, with the reason.
 fn heading(run: &SavedRun, width: usize) -> String {
     let SavedRun { scenario, seed, lock, fence, workload, faults, .. } = run;
     let fence = label_of_fence(fence);
@@ -415,12 +424,16 @@ fn heading(run: &SavedRun, width: usize) -> String {
     let mut text = fencepost_scenarios::escape::name(&title) + "\n";
     let row = catalogue::lock(lock).zip(catalogue::workload(workload)).zip(catalogue::fence(fence));
     let row = row.map(|((lock, workload), fence)| Row { lock, fence, workload });
-    let obstacle = |fault: &Fault| can_strike(fault, row?).err();
-    let applied = Vec::from_iter(faults.iter().filter(|it| obstacle(it).is_none()).cloned());
-    let mut lines = Vec::from_iter(schedule_in_words(&applied).iter().map(|it| format!("fault: {it}")));
+    // A stored run can name a lock that this build lacks. All of its faults are then listed as applied.
+    let why_not = |fault: &Fault| can_strike(fault, row?).err();
+    let applied = Vec::from_iter(faults.iter().filter(|fault| why_not(fault).is_none()).cloned());
+    let mut lines = Vec::from_iter(schedule_in_words(&applied).iter().map(|words| format!("fault: {words}")));
     for fault in faults {
-        let line = obstacle(fault).map(|why| format!("does not apply: {} ({why})", in_full(fault)));
-        lines.extend(line.filter(|it| !lines.contains(it)));
+        let Some(why) = why_not(fault) else { continue };
+        let line = format!("does not apply: {} ({why})", in_full(fault));
+        if !lines.contains(&line) {
+            lines.push(line);
+        }
     }
     for line in lines {
         text += &wrapped(&line, width, "", "  ");

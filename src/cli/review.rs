@@ -1,34 +1,31 @@
 //! `fencepost review`: tests one team's design, or several side by side.
+//!
+//! A *design* is a lock or library with the team's settings, storage and fence. `designs` builds them from the
+//! flags. With `--symptom`, `incident` diagnoses an incident instead. With `--pauses`, the review also sizes the
+//! lease.
 
+mod designs;
 mod incident;
 mod pauses;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use anyhow::{anyhow, bail, ensure};
+use anyhow::ensure;
 use clap::{ArgGroup, Args};
-use fencepost_models::catalogue;
-use fencepost_models::client::lock::LockInfo;
 use fencepost_reports::numbers::counted;
 use fencepost_reports::review::{Sizing, Summary, advice};
 use fencepost_reports::{page, terminal};
-use fencepost_scenarios::builtin::LoadError;
+use fencepost_scenarios::Exit;
 use fencepost_scenarios::internal::labelled;
-use fencepost_scenarios::internal::{default_workload, settings_for};
 use fencepost_scenarios::review::{self, Design, Review, ReviewError};
-use fencepost_scenarios::runner::Options;
-use fencepost_scenarios::selection::RowFilter;
 use fencepost_scenarios::storage::Storage;
 use fencepost_scenarios::suite::{DesignOutcome, Report};
-use fencepost_scenarios::{Exit, Scenario, SetError};
-use indicatif::{ProgressBar, ProgressFinish};
 
 use super::output::{Flag, Outputs};
-use super::overrides;
-use super::program;
+use super::progress::spinner;
 use super::screen::Screen;
-use super::{interrupt, scenario, suite};
+use super::{interrupt, program, suite, values};
 use incident::IncidentArguments;
 use pauses::PauseArguments;
 
@@ -42,7 +39,7 @@ pub(super) struct Arguments {
     #[arg(long = "lock", value_name = "LOCK", group = "subject")]
     locks: Vec<String>,
     /// The library to review, with its own defaults (see `fencepost list libraries`); repeatable
-    #[arg(long = "library", value_name = "LIBRARY", group = "subject", value_parser = scenario::library)]
+    #[arg(long = "library", value_name = "LIBRARY", group = "subject", value_parser = values::library)]
     libraries: Vec<String>,
     /// Where the protected data is: postgres, mysql, redis, dynamodb, s3 or http. The advice is limited to what it can do
     #[arg(long)]
@@ -97,7 +94,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
-    let designs = designs(arguments, screen)?;
+    let designs = designs::select(arguments, screen)?;
     if arguments.print {
         ensure!(
             designs.len() == 1,
@@ -122,14 +119,15 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         files.iter().map(PathBuf::from).chain(pauses.pauses.iter().cloned()),
     )?;
     interrupt::listen()?;
-    let options = Options { threads, stop: Some(&interrupt::INTERRUPTED), ..Options::default() };
+    let options = interrupt::run_options(threads);
 
-    let spinner = if screen.is_quiet() { ProgressBar::hidden() } else { ProgressBar::new_spinner() };
-    let spinner = spinner.with_finish(ProgressFinish::AndClear);
+    let spinner = spinner(screen.is_quiet());
     let (mut reviews, mut outcomes, mut curves) = (Vec::new(), Vec::new(), Vec::new());
+    // The review that an interruption has cut short.
     let mut partial = None;
     let ended = designs.iter().try_for_each(|design| {
-        let progress = |it: &Design| spinner.set_message(format!("testing {}", labelled(&it.flags())));
+        let progress =
+            |tested: &Design| spinner.set_message(format!("testing {}", labelled(&tested.flags())));
         let started = Instant::now();
         let review = Review::until_stopped(design, advice, &options, &progress)?;
         if review.is_interrupted() {
@@ -159,17 +157,18 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
             reviews.extend(partial);
             Exit::Interrupted
         }
-        // This error determines its own exit status.
+        // `cli::run` takes the exit status from a `RunError`, so that must not stay wrapped.
         Err(ReviewError::Run(error)) => return Err(error.into()),
         Err(error) => return Err(error.into()),
     };
 
     let sizing = observed.and_then(|(pauses, usage)| Sizing::new(pauses, usage, curves));
     let programs = [screen.program.clone(), program::shared()];
+    // JUnit and GitHub get the review as a suite that has only designs.
     let no_scenarios = Report { program: program::shared(), seeds: None, outcomes: Vec::new() };
     suite::publish(&no_scenarios, &outcomes, arguments.github, &outputs, screen);
     let [Some(summary), Some(shared)] =
-        programs.each_ref().map(|it| Summary::new(&reviews, sizing.as_ref(), it))
+        programs.each_ref().map(|program| Summary::new(&reviews, sizing.as_ref(), program))
     else {
         return Ok(exit.code());
     };
@@ -177,94 +176,30 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     outputs.write(Flag::Json, screen, || summary.json(exit));
     outputs.write(Flag::Report, screen, || page::review::page(&shared));
     if let Some(dir) = outputs.save_dir() {
-        let files = summary.files();
-        files.iter().for_each(|(name, text)| outputs.save_file(name, text));
-        let saved = dir.join(&files[0].0);
-        outputs.note(match (reviews.len(), files.len() as u64 - 1) {
-            (1, 0) => format!("saved {}, the design file for CI", saved.display()),
-            (1, others) => {
-                format!(
-                    "saved {}, the design file for CI, and {} to replay",
-                    saved.display(),
-                    counted(others, "failure")
-                )
-            }
-            _ => format!("saved a design file for each design, and its failures, in {}", dir.display()),
-        });
+        save_designs(&summary, reviews.len(), dir, &outputs);
     } else if outputs.is_empty() && !arguments.verbose && !arguments.github {
-        let storage = if designs.iter().all(|it| it.storage().is_some()) { "" } else { "--storage and " };
+        let storage =
+            if designs.iter().all(|design| design.storage().is_some()) { "" } else { "--storage and " };
         outputs.note(format!("For code to paste, add {storage}--report FILE. For evidence, add --verbose."));
     }
     let text = if arguments.verbose { terminal::review::verbose } else { terminal::review::text };
-    Ok(outputs.finish(exit, screen, |it| text(&summary, it.width, it.colour)).code())
+    Ok(outputs.finish(exit, screen, |screen| text(&summary, screen.width, screen.colour)).code())
 }
 
-fn designs(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Vec<Design>> {
-    let Arguments { fence, workload, storage, set, .. } = arguments;
-    let designs = if arguments.files.is_empty() {
-        let names = [&arguments.locks[..], &arguments.libraries].concat();
-        let locks = Vec::from_iter(names.iter().filter_map(|it| catalogue::lock(it)));
-        let (_, settings) = settings(set, &locks)?;
-        let fence = fence.as_deref().unwrap_or("off");
-        // Designs are compared under one workload, so a scheduler among other locks does not decide it.
-        let usual =
-            Vec::from_iter(locks.iter().map(|lock| default_workload(&settings, lock, fence, *storage)));
-        let usual = usual
-            .first()
-            .copied()
-            .filter(|first| usual.iter().all(|it| it == first) && locks.len() == names.len());
-        let workload = workload.as_deref().or(usual.unwrap_or(storage.and_then(Storage::default_workload)));
-        let filter = RowFilter {
-            locks: names,
-            fences: vec![fence.to_owned()],
-            workloads: Vec::from_iter(workload.map(str::to_owned)),
-            ..RowFilter::default()
-        };
-        let designs =
-            Design::select(&settings, &filter).map_err(|error| overrides::as_typed(error, set, &locks))?;
-        let locks = Vec::from_iter(designs.iter().map(|it| it.row().lock));
-        scenario::print_notes(&settings.setting_notes(&locks), screen);
-        designs
-    } else {
-        let amended = |path: &String| {
-            let design = load(path, screen)?;
-            let locks = [design.row().lock];
-            let (parameters, _) = settings(set, &locks)?;
-            let amended = design.amended(fence.as_deref(), workload.as_deref(), &parameters);
-            amended.map_err(|error| overrides::as_typed(error, set, &locks))
-        };
-        arguments.files.iter().map(amended).collect::<anyhow::Result<_>>()?
-    };
-    designs.iter().for_each(|it| scenario::print_notes(&it.notes(), screen));
-    let complete = |design: Design| {
-        let design = arguments.max_outage.iter().fold(design, |it, ns| it.with_max_outage(ns.unsigned_abs()));
-        let design = if arguments.accept_server_loss { design.accepting_server_loss()? } else { design };
-        let design = if arguments.separate_storage { design.with_separate_storage()? } else { design };
-        storage.iter().try_fold(design, |it, storage| it.with_storage(*storage))
-    };
-    Ok(designs.into_iter().map(complete).collect::<Result<_, _>>()?)
-}
-
-/// Returns the `--set` flags in Fencepost's own names, and the scenario that has them.
-fn settings(set: &[String], locks: &[&'static LockInfo]) -> anyhow::Result<(Vec<String>, Scenario)> {
-    let set = overrides::in_own_names(&Design::defaults(), set, locks)?;
-    let scenario =
-        overrides::with_overrides(Design::defaults(), &set).map_err(|error| match error.downcast_ref() {
-            Some(SetError::UnknownKey { flag, key, .. }) if !locks.is_empty() => {
-                anyhow!("--set {flag}: there is no setting `{key}`\n{}", settings_for(locks, key))
-            }
-            _ => error,
-        })?;
-    Ok((set, scenario))
-}
-
-/// Loads a design file. Parse errors keep their source excerpt.
-fn load(path: &str, screen: &Screen) -> anyhow::Result<Design> {
-    match Design::load(path) {
-        Err(LoadError::Invalid(error)) => bail!("{}", error.render(screen.error_colour())),
-        Err(error @ LoadError::NotFound { .. }) if !path.contains(['/', '.']) => {
-            bail!("{error}\nto name a lock or library, use --lock {path} or --library {path}")
-        }
-        loaded => Ok(loaded?),
+/// Writes the files of `--save` for this number of designs. The first is a design file, which its failures follow.
+fn save_designs(summary: &Summary<'_>, designs: usize, dir: &Path, outputs: &Outputs) {
+    let files = summary.files();
+    for (name, text) in &files {
+        outputs.save_file(name, text);
     }
+    let (design_file, _) = &files[0];
+    let saved = dir.join(design_file);
+    outputs.note(match (designs, files.len() as u64 - 1) {
+        (1, 0) => format!("saved {}, the design file for CI", saved.display()),
+        (1, failures) => {
+            let failures = counted(failures, "failure");
+            format!("saved {}, the design file for CI, and {failures} to replay", saved.display())
+        }
+        _ => format!("saved a design file for each design, and its failures, in {}", dir.display()),
+    });
 }

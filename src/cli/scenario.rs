@@ -1,4 +1,7 @@
-//! `fencepost scenario`: runs a scenario over its seeds.
+//! `fencepost scenario`: runs a scenario over its seeds, and judges it by its expectations and by `--require`.
+//!
+//! The default screen is a *brief*, which needs only some of the rows and seeds. All of them are run if a flag asks
+//! for the table, a requirement or a file.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
@@ -7,30 +10,28 @@ use std::time::Instant;
 use anyhow::bail;
 use clap::Args;
 use fencepost_checker::digest;
-use fencepost_models::catalogue;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::run;
 use fencepost_reports::internal::Brief;
-use fencepost_reports::numbers::{grouped, wrapped};
+use fencepost_reports::numbers::grouped;
 use fencepost_reports::page::page;
 use fencepost_reports::terminal::pace::Work;
 use fencepost_reports::terminal::published::published;
 use fencepost_reports::terminal::settings;
 use fencepost_reports::terminal::summary::{self, Judgement, View};
-use fencepost_scenarios::builtin::{self, LoadError};
 use fencepost_scenarios::internal::comparison::Comparison;
 use fencepost_scenarios::internal::{expectations_with_search, nearby_runs};
-use fencepost_scenarios::judge::{self, Requirement};
+use fencepost_scenarios::judge::{self, Failure, Requirement};
 use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::saved::SavedRun;
 use fencepost_scenarios::second::{self, EngineComparison};
 use fencepost_scenarios::selection::{RowFilter, Selection};
-use fencepost_scenarios::{Exit, Results, Scenario, client, command_line, folder, json};
+use fencepost_scenarios::{Exit, Results, Scenario, command_line, json};
 use fencepost_sim::EngineKind;
 
 use super::interrupt;
+use super::loading::{file, load};
 use super::output::{Flag, Outputs};
-use super::overrides::{in_own_names, with_overrides};
 use super::program;
 use super::progress::Progress;
 use super::screen::Screen;
@@ -94,7 +95,7 @@ struct RowArguments {
     #[arg(long = "lock", value_name = "LOCK")]
     locks: Vec<String>,
     /// Select a library as it behaves out of the box (see `fencepost list libraries`); repeatable
-    #[arg(long = "library", value_name = "LIBRARY", value_parser = library)]
+    #[arg(long = "library", value_name = "LIBRARY", value_parser = values::library)]
     libraries: Vec<String>,
     /// Select a fence mode; repeatable
     #[arg(long = "fence", value_name = "FENCE")]
@@ -123,10 +124,11 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         let flags = [(Flag::Save, save), (Flag::Json, json), (Flag::Csv, csv), (Flag::Report, report)];
         Outputs::open(&flags, file(&arguments.scenario))
     };
-    let selection = Selection::of(&scenario, &wanted(arguments))?;
-    print_notes(&Selection::omissions(&scenario, &wanted(arguments)), screen);
+    let wanted = row_filter(arguments);
+    let selection = Selection::of(&scenario, &wanted)?;
+    screen.notes(&Selection::omissions(&scenario, &wanted));
     if !arguments.vary.is_empty() {
-        let request = vary::Request { flags: &arguments.vary, rows: wanted(arguments), required: &required };
+        let request = vary::Request { flags: &arguments.vary, rows: wanted, required: &required };
         return vary::run(&scenario, &request, &open()?, threads, screen);
     }
     scenario.check_client_settings(&locks_of(&selection)).map_err(anyhow::Error::msg)?;
@@ -136,15 +138,15 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         && !arguments.all
         && !arguments.verbose
         && required.is_empty();
-    let shown = Brief::selection(&scenario, &wanted(arguments), &selection);
+    let brief_selection = Brief::selection(&scenario, &wanted, &selection);
     let needs_all = !is_brief
         || [&arguments.json, &arguments.report, &arguments.save].iter().any(|file| file.is_some())
         || EngineKind::second().is_some();
-    let selection = if needs_all { selection } else { shown.clone() };
+    let selection = if needs_all { selection } else { brief_selection.clone() };
 
     interrupt::listen()?;
     let started = Instant::now();
-    let options = Options { threads, stop: Some(&interrupt::INTERRUPTED), ..Options::default() };
+    let options = interrupt::run_options(threads);
     #[cfg(all(feature = "madsim", madsim))]
     let options = Options {
         engine: if arguments.wrong_order { EngineKind::WrongOrder } else { options.engine },
@@ -157,39 +159,37 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     }
     let took = started.elapsed();
 
-    let expected = if selection.is_judged(&scenario) && !results.interrupted {
-        let runs = results.rows.iter().map(|it| nearby_runs(&scenario, it.row)).sum();
-        let progress = (runs > 0)
-            .then(|| screen.progress(Work { name: scenario.name.clone(), runs, smaller: Vec::new() }));
-        expectations_with_search(&scenario, &mut results, &options, &|| {
-            progress.iter().for_each(|it| it.tick())
-        })?
-    } else {
-        Vec::new()
-    };
     let judged = selection.is_judged(&scenario) && !results.interrupted;
-    let demanded = if results.interrupted { Vec::new() } else { judge::requirements(&required, &results) };
-    let expected = if judged { expected } else { Vec::new() };
-    let failures = [demanded, expected].concat();
+    let unexpected =
+        if judged { check_expectations(&scenario, &mut results, &options, screen)? } else { Vec::new() };
+    // The nearby runs can be interrupted too.
+    let judged = judged && !results.interrupted;
+    let mut failures =
+        if results.interrupted { Vec::new() } else { judge::requirements(&required, &results) };
+    if judged {
+        failures.extend(unexpected);
+    }
     let exit = judge::exit(&results, &failures);
     let program = screen.program.clone();
     let is_text = outputs.has_text();
-    let is_compared = is_text && !screen.is_quiet() && !results.interrupted;
-    let (others, is_complete) = if is_compared && arguments.verbose {
-        run_variants(&scenario, &wanted(arguments), &options, screen)?
+    let shows_published = is_text && !screen.is_quiet() && !results.interrupted;
+    let (variants, has_all_variants) = if shows_published && arguments.verbose {
+        run_variants(&scenario, &wanted, &options, screen)?
     } else {
         (Vec::new(), true)
     };
-    let has_story = (is_brief || arguments.report.is_some()) && !results.interrupted;
-    let known = (shown == selection).then_some(&results);
-    let sample = has_story
-        .then(|| run_shown(&scenario, &wanted(arguments), &shown, known, &options, screen))
-        .transpose()?
-        .flatten();
-    let brief = sample
-        .as_ref()
-        .map(|(results, change)| Brief::new(&scenario, &wanted(arguments), results, change.as_ref()));
-    let exit = if is_complete && brief.is_some() == has_story { exit } else { exit.and(Exit::Interrupted) };
+    let needs_brief = (is_brief || arguments.report.is_some()) && !results.interrupted;
+    let known = (brief_selection == selection).then_some(&results);
+    let brief_runs = if needs_brief {
+        run_brief(&scenario, &wanted, &brief_selection, known, &options, screen)?
+    } else {
+        None
+    };
+    let brief =
+        brief_runs.as_ref().map(|(results, change)| Brief::new(&scenario, &wanted, results, change.as_ref()));
+    // An interruption of the variants or of the brief's runs does not show in `results`.
+    let is_complete = has_all_variants && brief.is_some() == needs_brief;
+    let exit = if is_complete { exit } else { exit.and(Exit::Interrupted) };
     outputs.write(Flag::Json, screen, || {
         json::document(&scenario, &results, judged, &failures, exit, &program).text()
     });
@@ -208,8 +208,11 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
             Some(brief) => brief.text(&results, judgement, view),
             None => summary_form(arguments.verbose, screen)(&scenario, &results, judgement, view),
         };
-        let comparison =
-            if is_compared { published(&scenario, &results, &others, screen.width) } else { String::new() };
+        let comparison = if shows_published {
+            published(&scenario, &results, &variants, screen.width)
+        } else {
+            String::new()
+        };
         text + &comparison
     });
     let exit = match EngineKind::second() {
@@ -226,24 +229,40 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     Ok(exit.code())
 }
 
-/// Runs the rows of the default screen unless their results are `known`, and again without `--set`. Returns `None` if
+/// Returns the expectations that do not hold. A failure that the file marks as fixed is also sought in nearby runs.
+fn check_expectations(
+    scenario: &Scenario,
+    results: &mut Results,
+    options: &Options,
+    screen: &Screen,
+) -> anyhow::Result<Vec<Failure>> {
+    let runs = results.rows.iter().map(|result| nearby_runs(scenario, result.row)).sum();
+    let progress =
+        (runs > 0).then(|| screen.progress(Work { name: scenario.name.clone(), runs, smaller: Vec::new() }));
+    Ok(expectations_with_search(scenario, results, options, &|| progress.iter().for_each(Progress::tick))?)
+}
+
+/// Runs the rows of the brief unless their results are `known`, and again without `--set`. Returns `None` if
 /// that is interrupted.
-fn run_shown(
+fn run_brief(
     scenario: &Scenario,
     wanted: &RowFilter,
-    shown: &Selection,
+    brief_selection: &Selection,
     known: Option<&Results>,
     options: &Options,
     screen: &Screen,
 ) -> anyhow::Result<Option<(Results, Option<Comparison>)>> {
-    let results = known.cloned().map_or_else(|| run_with_progress(scenario, shown, options, screen), Ok)?;
+    let results = match known {
+        Some(results) => results.clone(),
+        None => run_with_progress(scenario, brief_selection, options, screen)?,
+    };
     if results.interrupted {
         return Ok(None);
     }
     let work = Work {
         name: format!("{} without --set", scenario.name),
         // The other faults are not known yet, and take about as long again.
-        runs: 2 * shown.runs(),
+        runs: 2 * brief_selection.runs(),
         smaller: vec!["--quiet".to_owned()],
     };
     let progress = scenario.is_modified().then(|| screen.progress(work));
@@ -261,31 +280,6 @@ pub(super) fn summary_form(
         (true, _) => summary::summary,
         (false, true) => summary::answer,
         (false, false) => summary::overview,
-    }
-}
-
-/// Validates the argument of `--library`, which then serves as a lock name.
-pub(super) fn library(name: &str) -> Result<String, String> {
-    client::library_named(name).map(|library| library.lock.name.to_owned()).map_err(|why| {
-        let adapter = fencepost_live::internal::adapters().remove(name);
-        if adapter.is_some_and(|it| it.is_election) {
-            return format!(
-                "it is not modelled, but `fencepost audit --library {name}` tests the real election"
-            );
-        } else if adapter.is_none() {
-            return why;
-        }
-        format!(
-            "it is not modelled, but `audit` can test the real library and print the nearest design:\n  \
-             fencepost audit --library {name} --print-design > design.toml\n  fencepost review design.toml"
-        )
-    })
-}
-
-/// Prints each note as a paragraph on stderr.
-pub(super) fn print_notes(notes: &[String], screen: &Screen) {
-    for note in notes {
-        screen.note(&wrapped(note, screen.width, "", "  "));
     }
 }
 
@@ -336,17 +330,17 @@ fn run_variants(
         let selection = match runnable(&variant, wanted) {
             Ok(selection) => selection,
             Err(error) => {
-                print_notes(&[format!("warning: the variant with {settings} is left out: {error}")], screen);
+                screen.notes(&[format!("warning: the variant with {settings} is left out: {error}")]);
                 continue;
             }
         };
         let locks = locks_of(&selection);
-        let known = scenario.unused_settings(&locks);
-        let ignored = variant.unused_settings(&locks).into_iter().filter(|it| !known.contains(it));
-        print_notes(
-            &Vec::from_iter(ignored.map(|it| format!("warning: in the variant with {settings}, {it}"))),
-            screen,
-        );
+        let already_unused = scenario.unused_settings(&locks);
+        let warnings: Vec<String> = (variant.unused_settings(&locks).into_iter())
+            .filter(|note| !already_unused.contains(note))
+            .map(|note| format!("warning: in the variant with {settings}, {note}"))
+            .collect();
+        screen.notes(&warnings);
         let results = run_with_progress(&variant, &selection, options, screen)?;
         if results.interrupted {
             return Ok((all, false));
@@ -378,11 +372,6 @@ fn run_with_progress(
     Ok(run_scenario(scenario, selection, options, &|| progress.tick())?)
 }
 
-/// Returns the file that a scenario argument reads, or `None` for the name of a built-in scenario.
-pub(super) fn file(name: &str) -> Option<&Path> {
-    (name == command_line::STDIN || folder::is_path(name)).then(|| Path::new(name))
-}
-
 /// Renders the output of `--print` or `--print-config`.
 fn dry_run(scenario: &Scenario, arguments: &Arguments, screen: &Screen) -> anyhow::Result<String> {
     match (arguments.print, arguments.print_config) {
@@ -391,30 +380,14 @@ fn dry_run(scenario: &Scenario, arguments: &Arguments, screen: &Screen) -> anyho
              --print shows the scenario file, --print-config each value and its source"
         ),
         (false, _) => {
-            let settings = scenario.settings(&wanted(arguments))?;
+            let settings = scenario.settings(&row_filter(arguments))?;
             Ok(settings::text(&scenario.name, &settings, screen.width, screen.colour))
         }
-        (true, false) => Ok(scenario.narrowed(&wanted(arguments))?),
+        (true, false) => Ok(scenario.narrowed(&row_filter(arguments))?),
     }
 }
 
-/// Loads a scenario and applies the `--set` overrides. Parse errors keep their source excerpt.
-pub(super) fn load(
-    name: &str,
-    set: &[String],
-    libraries: &[String],
-    screen: &Screen,
-) -> anyhow::Result<Scenario> {
-    let scenario = match builtin::load(name) {
-        Err(LoadError::Invalid(error)) => bail!("{}", error.render(screen.error_colour())),
-        loaded => loaded?,
-    };
-    let locks = Vec::from_iter(libraries.iter().filter_map(|it| catalogue::lock(it)));
-    let set = in_own_names(&scenario, set, &locks)?;
-    with_overrides(scenario, &set)
-}
-
-fn wanted(arguments: &Arguments) -> RowFilter {
+fn row_filter(arguments: &Arguments) -> RowFilter {
     RowFilter {
         locks: arguments.rows.locks.iter().chain(&arguments.rows.libraries).cloned().collect(),
         fences: arguments.rows.fences.clone(),
@@ -433,8 +406,8 @@ fn save(
     outputs: &Outputs,
 ) -> anyhow::Result<()> {
     let mut is_empty = true;
-    for (row, (_, wanted)) in results.rows.iter().zip(&selection.rows) {
-        let only = (*wanted == 1 && row.seeds == 1).then_some(selection.first_seed);
+    for (row, (_, planned_seeds)) in results.rows.iter().zip(&selection.rows) {
+        let only = (*planned_seeds == 1 && row.seeds == 1).then_some(selection.first_seed);
         let Some(seed) = only.or_else(|| row.first_example_seed()) else { continue };
         let config = scenario.run_config(row.row, seed);
         let output = run::run_compact(&config);

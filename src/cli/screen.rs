@@ -1,4 +1,6 @@
-//! Terminal output: data on stdout, progress and errors on stderr.
+//! Prints to the terminal: results on stdout, and progress, notes and errors on stderr.
+//!
+//! Text can quote a user's files and logs, so control characters and CI commands in it are escaped on the way out.
 
 use std::io::{self, ErrorKind, Write};
 
@@ -7,9 +9,9 @@ use clap::ValueEnum;
 use fencepost_logs::internal::Secrets;
 use fencepost_reports::numbers::wrapped;
 use fencepost_reports::terminal::pace::Work;
-
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::escape;
+use terminal_size::Width;
 
 use super::program;
 use super::progress::Progress;
@@ -55,6 +57,8 @@ pub(super) struct Screen {
 
 /// Width when neither the terminal nor `COLUMNS` provides one.
 const DEFAULT_WIDTH: usize = 80;
+/// Text is wrapped for at least this width, however narrow the terminal is.
+const MIN_WIDTH: usize = 40;
 /// Longer lines are hard to read, however wide the terminal is.
 const MAX_WIDTH: usize = 140;
 
@@ -131,6 +135,13 @@ impl Screen {
         }
     }
 
+    /// Prints each note as a wrapped paragraph, as [`Screen::note`] does.
+    pub(super) fn notes(&self, notes: &[String]) {
+        for note in notes {
+            self.note(&wrapped(note, self.width, "", "  "));
+        }
+    }
+
     pub(super) fn is_quiet(&self) -> bool {
         self.quiet
     }
@@ -147,7 +158,8 @@ impl Screen {
 }
 
 fn width() -> usize {
-    let terminal = terminal_size::terminal_size_of(io::stdout()).map(|(width, _)| usize::from(width.0));
+    let terminal =
+        terminal_size::terminal_size_of(io::stdout()).map(|(Width(columns), _)| usize::from(columns));
     let from_env = || std::env::var("COLUMNS").ok()?.parse().ok();
-    terminal.or_else(from_env).unwrap_or(DEFAULT_WIDTH).clamp(40, MAX_WIDTH)
+    terminal.or_else(from_env).unwrap_or(DEFAULT_WIDTH).clamp(MIN_WIDTH, MAX_WIDTH)
 }

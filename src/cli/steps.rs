@@ -28,7 +28,7 @@ pub(super) fn step_through(
     let terminal = Term::stdout();
     let has_keys = io::stdin().is_terminal() && terminal.is_term();
     if !has_keys && io::stdin().is_terminal() {
-        screen.note(&format!("Enter: next · {} and Enter: back · q and Enter: quit", back(correct)));
+        screen.note(&format!("Enter: next · {} and Enter: back · q and Enter: quit", back_key(correct)));
     }
     let mut shown = 0;
     let mut action = Action::Next;
@@ -43,7 +43,8 @@ pub(super) fn step_through(
                 shown = shown.saturating_sub(1).max(1);
                 if has_keys {
                     erase_screen(&terminal)?;
-                    screen.print(&tail(&parts[..shown].concat(), usize::from(terminal.size().0)))?;
+                    let (rows, _) = terminal.size();
+                    screen.print(&tail(&parts[..shown].concat(), usize::from(rows)))?;
                 } else {
                     screen.print(&parts[shown - 1])?;
                 }
@@ -61,18 +62,18 @@ pub(super) fn step_through(
             let answer = if correct.is_some() && shown == 1 { "a, b or c: answer · " } else { "" };
             let help = format!(
                 "{answer}Enter: {next} · {}: back · q: quit · {shown}/{}",
-                back(correct),
+                back_key(correct),
                 parts.len()
             );
-            key(&terminal, &help, action_for, screen)?
+            read_key(&terminal, &help, action_for, screen)?
         } else {
-            line(back(correct), action_for, screen)?
+            read_line(back_key(correct), action_for, screen)?
         };
     }
 }
 
 /// Returns the key that goes back: `p` if `b` is a possible answer.
-fn back(correct: Option<char>) -> char {
+fn back_key(correct: Option<char>) -> char {
     if correct.is_some() { 'p' } else { 'b' }
 }
 
@@ -81,12 +82,12 @@ fn action_for(letter: char, correct: Option<char>, shown: usize) -> Option<Actio
     match letter {
         'a'..='c' if correct.is_some() && shown == 1 => Some(Action::Answer(letter)),
         'q' => Some(Action::Quit),
-        _ => (letter == back(correct)).then_some(Action::Back),
+        _ => (letter == back_key(correct)).then_some(Action::Back),
     }
 }
 
 /// Shows the help line and waits for a bound key.
-fn key(
+fn read_key(
     terminal: &Term,
     help: &str,
     action_for: impl Fn(char) -> Option<Action>,
@@ -111,15 +112,21 @@ fn key(
 }
 
 /// Reads an action from the next line of stdin, when raw key input is unavailable.
-fn line(back: char, action_for: impl Fn(char) -> Option<Action>, screen: &Screen) -> anyhow::Result<Action> {
+fn read_line(
+    back: char,
+    action_for: impl Fn(char) -> Option<Action>,
+    screen: &Screen,
+) -> anyhow::Result<Action> {
     loop {
         let mut line = String::new();
         if io::stdin().read_line(&mut line).context("cannot read stdin")? == 0 {
             return Ok(Action::Quit);
         }
         let line = line.trim();
+        if line.is_empty() {
+            return Ok(Action::Next);
+        }
         match line.parse().ok().and_then(&action_for) {
-            _ if line.is_empty() => return Ok(Action::Next),
             Some(action) => return Ok(action),
             None => screen
                 .note(&format!("unknown key `{line}`: an empty line continues, {back} goes back, q quits")),

@@ -21,7 +21,7 @@ use super::interrupt;
 use super::output::{Flag, Outputs};
 use super::program;
 use super::screen::Screen;
-use super::{input, scenario, values};
+use super::{input, loading, values};
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
@@ -49,24 +49,26 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) -> anyhow::Result<u8> {
     input::warn_of_skipped(&arguments.paths, folder::is_scenario_or_design, screen);
     let mut entries = suite::load(&arguments.paths)?;
-    let inputs = entries.iter().filter_map(|it| scenario::file(&it.file));
+    let inputs = entries.iter().filter_map(|entry| loading::file(&entry.file));
     let outputs = Outputs::open(&[(Flag::Json, &arguments.json), (Flag::Junit, &arguments.junit)], inputs)?;
     let files = entries.len();
     let mut designs = suite::take_designs(&mut entries);
     let mut part = arguments.shard.map(|shard| Part::select(&mut entries, shard));
-    part.iter_mut().for_each(|it| it.select_designs(&mut designs));
+    if let Some(part) = &mut part {
+        part.select_designs(&mut designs);
+    }
     let scenarios = entries.iter().filter_map(|entry| entry.scenario.as_ref().ok());
-    let runs = scenarios.map(|it| suite::runs(it, arguments.seeds)).sum();
+    let runs = scenarios.map(|scenario| suite::runs(scenario, arguments.seeds)).sum();
     let progress = screen.progress(Work { name: "suite".to_owned(), runs, smaller: Vec::new() });
     interrupt::listen()?;
-    let options = Options { threads, stop: Some(&interrupt::INTERRUPTED), ..Options::default() };
+    let options = interrupt::run_options(threads);
     let mut report = Report { program: screen.program.clone(), seeds: arguments.seeds, outcomes: Vec::new() };
     for entry in entries {
         let outcome = outcome(entry, arguments.seeds, &options, &|| progress.tick())?;
         progress.suspend(|| {
             print_error(&outcome, screen);
             if outcome.status() != Status::Unfinished {
-                outputs.print(screen, |it| line(&outcome, &it.program, it.width, it.colour));
+                outputs.print(screen, |screen| line(&outcome, &screen.program, screen.width, screen.colour));
             }
         });
         report.outcomes.push(outcome);
@@ -76,14 +78,18 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     for entry in designs {
         let outcome = entry.review(advice, &options);
         if outcome.status() != Status::Unfinished {
-            outcome.review.as_ref().err().into_iter().for_each(|message| screen.error(message));
-            outputs.print(screen, |it| design_line(&outcome, it.width, it.colour));
+            if let Err(message) = &outcome.review {
+                screen.error(message);
+            }
+            outputs.print(screen, |screen| design_line(&outcome, screen.width, screen.colour));
         }
         reviewed.push(outcome);
     }
     outputs.write(Flag::Json, screen, || Document::of_whole(report.with(&reviewed), part.as_ref()).text());
+    // Others will read the CI outputs, so those must not contain the path by which the user started the program.
     report.program = program::shared();
-    let (whole, all) = (report.with(&reviewed), report.outcomes.len() + reviewed.len());
+    let whole = report.with(&reviewed);
+    let all = report.outcomes.len() + reviewed.len();
     publish(&report, &reviewed, arguments.github, &outputs, screen);
     let scope = arguments.shard.map(|shard| format!("Shard {shard} covers {all} of {files} files.\n"));
     let exit = outputs.finish(whole.exit(), screen, |_| {

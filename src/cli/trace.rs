@@ -36,7 +36,7 @@ fn with_names(probe: &Probe, step: &Trace) -> Value {
     for key in ["node", "from", "to", "host"] {
         if let Some(value) = step.get_mut(key) {
             let number =
-                value.as_u64().and_then(|it| u32::try_from(it).ok()).expect("node and host IDs fit in u32");
+                value.as_u64().and_then(|id| u32::try_from(id).ok()).expect("node and host IDs fit in u32");
             *value = match key {
                 "host" => probe.names_on(HostId(number)).join("+"),
                 _ => probe.name(NodeId(number)),

@@ -1,7 +1,7 @@
-//! Parsers for numeric flags.
+//! Parsers for the values of flags that several commands share. Their errors say what is expected.
 
-use fencepost_scenarios::SEEDS_MAX;
 use fencepost_scenarios::quantity::{self, Kind};
+use fencepost_scenarios::{SEEDS_MAX, client};
 
 /// Parses `--seed 7`.
 pub(super) fn seed(text: &str) -> Result<u64, String> {
@@ -42,6 +42,25 @@ pub(super) fn ttl(text: &str) -> Result<i64, String> {
     span.map(|span| span.low).ok_or_else(|| hint.to_owned())
 }
 
+/// Validates the argument of `--library`, which then serves as a lock name. For a library that has an adapter but no
+/// model, the error points to `audit`.
+pub(super) fn library(name: &str) -> Result<String, String> {
+    let why = match client::library_named(name) {
+        Ok(library) => return Ok(library.lock.name.to_owned()),
+        Err(why) => why,
+    };
+    Err(match fencepost_live::internal::adapters().remove(name) {
+        None => why,
+        Some(adapter) if adapter.is_election => {
+            format!("it is not modelled, but `fencepost audit --library {name}` tests the real election")
+        }
+        Some(_) => format!(
+            "it is not modelled, but `audit` can test the real library and print the nearest design:\n  \
+             fencepost audit --library {name} --print-design > design.toml\n  fencepost review design.toml"
+        ),
+    })
+}
+
 /// Parses an integer in `low..=high`, accepting forms such as `1_000_000` and `1e6`.
 fn number(text: &str, hint: &str, low: u64, high: u64) -> Result<u64, String> {
     let number = parse_integer(text.trim()).filter(|number| (low..=high).contains(number));
@@ -56,7 +75,10 @@ fn parse_integer(text: &str) -> Option<u64> {
     let is_number = digits.starts_with(|c: char| c.is_ascii_digit())
         && digits.ends_with(|c: char| c.is_ascii_digit())
         && digits.bytes().all(|byte| byte.is_ascii_digit() || byte == b'_');
-    let number = if is_number { digits.replace('_', "").parse::<u64>().ok()? } else { return None };
+    if !is_number {
+        return None;
+    }
+    let number: u64 = digits.replace('_', "").parse().ok()?;
     number.checked_mul(10_u64.checked_pow(exponent)?)
 }
 

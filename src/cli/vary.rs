@@ -1,4 +1,5 @@
-//! `fencepost scenario --vary`: sweeps one or two parameters.
+//! `fencepost scenario --vary`: runs a scenario once for each value of a parameter. With two parameters, it runs
+//! each pair of values, which gives a phase diagram.
 
 use anyhow::bail;
 use fencepost_reports::numbers::grouped;
@@ -7,7 +8,7 @@ use fencepost_reports::terminal::pace::Work;
 use fencepost_reports::terminal::summary::View;
 use fencepost_reports::terminal::vary as report;
 use fencepost_scenarios::judge::{self, Requirement};
-use fencepost_scenarios::runner::{Options, run_scenario};
+use fencepost_scenarios::runner::run_scenario;
 use fencepost_scenarios::selection::{RowFilter, Selection};
 use fencepost_scenarios::sweep::Sweep;
 use fencepost_scenarios::{Exit, Results, Row, Scenario};
@@ -15,7 +16,6 @@ use fencepost_scenarios::{Exit, Results, Row, Scenario};
 use super::interrupt;
 use super::output::{Flag, Outputs};
 use super::program;
-use super::scenario::print_notes;
 use super::screen::Screen;
 
 /// The default limit on the seeds of one cell of a phase diagram.
@@ -42,10 +42,10 @@ pub(super) fn run(
         [first, second] => (Sweep::parse(scenario, first, Some(second))?, narrowed(selection, request)),
         _ => bail!("--vary takes at most two parameters: give the others one value with --set"),
     };
-    print_notes(&client_notes(&sweep, &selection)?, screen);
+    screen.notes(&client_notes(&sweep, &selection)?);
 
     let results = run_all(&sweep, &selection, request.required, threads, screen)?;
-    let failures: Vec<_> = results.iter().map(|it| judge::requirements(request.required, it)).collect();
+    let failures: Vec<_> = results.iter().map(|point| judge::requirements(request.required, point)).collect();
     let program = screen.program.clone();
     let view = View { width: screen.width, colour: screen.colour, took: None, program: &program };
     outputs.try_write(Flag::Csv, screen, || report::sweep_csv(&sweep, &results));
@@ -85,7 +85,8 @@ fn narrowed(mut selection: Selection, request: &Request<'_>) -> Selection {
 /// Describes how the clients behave. Fails unless the selected rows exist at every point.
 fn client_notes(sweep: &Sweep, selection: &Selection) -> anyhow::Result<Vec<String>> {
     let locks: Vec<_> = selection.rows.iter().map(|(row, _)| row.lock).collect();
-    let (first, libraries) = (sweep.label(&sweep.points[0]), sweep.points[0].scenario.library_notes(&locks));
+    let first = sweep.label(&sweep.points[0]);
+    let libraries = sweep.points[0].scenario.library_notes(&locks);
     let mut notes: Vec<String> = libraries.iter().map(|note| format!("At {first}, {note}")).collect();
     for point in &sweep.points {
         if selection.rows.iter().any(|(row, _)| !point.scenario.supports(row.lock, row.fence)) {
@@ -123,7 +124,7 @@ fn run_all(
     let name = sweep.points[0].scenario.name.clone();
     let runs = selection.runs() * sweep.points.len() as u64;
     let progress = screen.progress(Work { name, runs, smaller: Vec::new() });
-    let options = Options { threads, stop: Some(&interrupt::INTERRUPTED), ..Options::default() };
+    let options = interrupt::run_options(threads);
     let mut results = Vec::new();
     for point in &sweep.points {
         let mut found = run_scenario(&point.scenario, selection, &options, &|| progress.tick())?;

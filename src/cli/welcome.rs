@@ -1,4 +1,5 @@
-//! The user's four questions, which organise `--help` and the introduction that `fencepost` prints without a command.
+//! Prints the introduction of `fencepost` without a command, and the list of commands in `--help`. Both are
+//! organised by the four questions with which users come to the tool.
 
 use std::fmt::Write;
 
@@ -90,9 +91,13 @@ pub(super) fn with_questions(cli: Command, screen: &Screen) -> Command {
                 .collect(),
         );
     }
-    let is_listed = |name: &str| QUESTIONS.iter().flat_map(|it| it.commands).any(|it| it.0 == name);
-    let others = cli.get_subcommands().filter(|it| !is_listed(it.get_name()));
-    let item = |it: &Command| Item::new(it.get_name(), it.get_about().unwrap_or_default().to_string());
+    let is_listed = |name: &str| {
+        QUESTIONS.iter().flat_map(|question| question.commands).any(|&(listed, _, _)| listed == name)
+    };
+    let others = cli.get_subcommands().filter(|command| !is_listed(command.get_name()));
+    let item = |command: &Command| {
+        Item::new(command.get_name(), command.get_about().unwrap_or_default().to_string())
+    };
     listing.add(
         "Other commands:",
         others.map(item).chain([Item::new("help", "Describe a command and its flags")]).collect(),

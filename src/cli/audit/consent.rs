@@ -16,7 +16,7 @@ use crate::cli::interrupt::INTERRUPTED;
 pub(super) fn can_ask() -> bool {
     io::stdin().is_terminal()
         && io::stderr().is_terminal()
-        && std::env::var_os("CI").is_none_or(|it| it.is_empty())
+        && std::env::var_os("CI").is_none_or(|ci| ci.is_empty())
 }
 
 /// Returns `true` only if the user types yes.

@@ -1,4 +1,7 @@
 //! `fencepost audit --job`: runs two instances of a team's own program against each other.
+//!
+//! This file merges the flags with the job file, and writes the reports. `fencepost-live` does the audit. The
+//! command that a report suggests repeats the user's flags, with their secrets replaced by variables.
 
 use std::cell::Cell;
 use std::path::{self, Path};
@@ -100,6 +103,7 @@ impl JobArguments {
         self.file.is_some() || !self.settings().is_empty() || self.schedule.is_some() || self.print
     }
 
+    /// Returns the flags that were given, as settings of a job file. A repeated flag yields one for each value.
     fn settings(&self) -> Vec<(Setting, String)> {
         let [isolate, no_fixes] = [self.isolate, self.no_fixes].map(|is_on| is_on.then(|| true.to_string()));
         let all = [
@@ -125,21 +129,21 @@ impl JobArguments {
             (Setting::Budget, self.budget.as_slice()),
         ];
         all.into_iter()
-            .flat_map(|(setting, values)| values.iter().map(move |it| (setting, it.clone())))
+            .flat_map(|(setting, values)| values.iter().map(move |value| (setting, value.clone())))
             .collect()
     }
 }
 
-/// Applies the flags to the job file.
-fn job_of(own: &JobArguments, settings: &[(Setting, String)]) -> anyhow::Result<Job> {
-    let mut job = match &own.file {
+/// Applies the flags to the job file, and rejects a setting that would have no effect.
+fn job_of(flags: &JobArguments, settings: &[(Setting, String)]) -> anyhow::Result<Job> {
+    let mut job = match &flags.file {
         Some(path) => Job::load(path)?,
-        None if own.job.is_some() => Job::default(),
+        None if flags.job.is_some() => Job::default(),
         None => bail!("no job is selected\nadd --job 'COMMAND', or name a job file"),
     };
     for (setting, value) in settings {
-        let value = &if *setting == Setting::Schema { schema_path(value, &job)? } else { value.clone() };
-        job.set(*setting, value).map_err(|error| anyhow!("{} {value}: {error}", setting.flag()))?;
+        let value = if *setting == Setting::Schema { schema_path(value, &job)? } else { value.clone() };
+        job.set(*setting, &value).map_err(|error| anyhow!("{} {value}: {error}", setting.flag()))?;
     }
     let has_request = job.request.is_some() || job.rival_request.is_some();
     ensure!(
@@ -169,13 +173,13 @@ fn schema_path(path: &str, job: &Job) -> std::io::Result<String> {
 }
 
 pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::Result<Exit> {
-    let own = &arguments.job;
-    let mut settings = own.settings();
-    settings.extend(arguments.subject.server.iter().map(|it| (Setting::Server, it.clone())));
-    settings.extend(arguments.allow.iter().map(|it| (Setting::Allow, it.clone())));
+    let flags = &arguments.job;
+    let mut settings = flags.settings();
+    settings.extend(arguments.subject.server.iter().map(|server| (Setting::Server, server.clone())));
+    settings.extend(arguments.allow.iter().map(|name| (Setting::Allow, name.clone())));
     settings.extend(arguments.parallel.map(|count| (Setting::Parallel, count.to_string())));
-    let job = job_of(own, &settings)?;
-    if own.print {
+    let job = job_of(flags, &settings)?;
+    if flags.print {
         screen.print(&job.text())?;
         return Ok(Exit::AsExpected);
     }
@@ -190,13 +194,14 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
     let redacted_flags = |secrets: &Secrets| {
         let mut placeholders = Placeholders::new(secrets, quoted);
         (
-            job::arguments(own.file.as_deref(), &settings, |value| placeholders.quote(value)),
+            job::arguments(flags.file.as_deref(), &settings, |value| placeholders.quote(value)),
             placeholders.names(),
         )
     };
     if job.request.iter().chain(&job.rival_request).any(|request| request.has_header_in_body()) {
         screen.warn("a request's `name: value` lines are sent as its body. If they are headers, add an empty line after them.");
     }
+    // The verdict is printed before the search for fixes, or at the end if there is no such search.
     let is_announced = Cell::new(false);
     let print_verdict = |card: &JobCard<'_>, screen: &Screen| {
         if !is_announced.replace(true) {
@@ -210,17 +215,17 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
         ask: &|contact| progress.suspend(|| consent::ask(contact, screen.width)),
         warn: &|reason| progress.suspend(|| screen.warn(reason)),
         announce: &|audit, secrets| {
-            let (flags, variables) = &redacted_flags(secrets);
+            let (words, variables) = &redacted_flags(secrets);
             progress.suspend(|| {
                 print_verdict(
-                    &JobCard { audit, command: format!("{} audit {flags}", program::started()), variables },
+                    &JobCard { audit, command: format!("{} audit {words}", program::started()), variables },
                     screen,
                 );
                 screen.note("audit: trying fixes on the unmodified job; --no-fixes skips this");
             });
         },
     };
-    let audit = auditor.run(own.schedule, &operator);
+    let audit = auditor.run(flags.schedule, &operator);
     drop(progress);
     let audit = match audit {
         Ok(audit) => audit,
@@ -229,10 +234,11 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
             return Ok(error.exit());
         }
     };
-    let (flags, variables) = &redacted_flags(auditor.secrets());
+    let (words, variables) = &redacted_flags(auditor.secrets());
+    // The reports that others will read must not contain the path by which the user started the program.
     let [card, shared] = [program::started(), program::shared()].map(|program| JobCard {
         audit: &audit,
-        command: format!("{program} audit {flags}"),
+        command: format!("{program} audit {words}"),
         variables,
     });
     outputs.write(Flag::Json, screen, || card.json());

@@ -24,6 +24,7 @@ struct Stage {
 }
 
 impl Stage {
+    /// Returns the count, and an estimate of the time left once there is a pace to go by.
     fn describe(&self, finished: u64, planned: u64, elapsed: Duration) -> String {
         let count = format!("{}: {finished} of {planned}", self.name);
         if finished < ESTIMATE_AFTER {
@@ -39,8 +40,9 @@ impl Stage {
 
 pub(super) struct Progress<'a> {
     bar: ProgressBar,
-    /// The number of the latest heartbeat.
+    /// The number of [`HEARTBEAT`] intervals that had passed when the last progress line was printed.
     beats: AtomicU64,
+    /// The current stage, or `None` if the audit names none.
     stage: Mutex<Option<Stage>>,
     screen: &'a Screen,
 }
@@ -78,6 +80,7 @@ impl Progress<'_> {
         self.bar.set_message(name.to_owned());
     }
 
+    /// Updates the bar, or prints a line if there is no bar and one is due.
     pub(super) fn show(&self, finished: u64, planned: u64) {
         let message = match &mut *self.stage.lock().unwrap_or_else(PoisonError::into_inner) {
             Some(stage) => {

@@ -1,4 +1,4 @@
-//! The flags of `fencepost check`.
+//! The flags of `fencepost check`, and their conversion to the options of `fencepost-logs`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -124,6 +124,7 @@ struct ModelFlags {
     nil_reads: Option<String>,
 }
 
+/// Returns the end of the help text: the models and the exit codes.
 fn models() -> String {
     let lines: String = MODELS.iter().map(|(name, meaning)| format!("  {name:<17} {meaning}\n")).collect();
     format!(
@@ -147,20 +148,34 @@ fn skew(text: &str) -> Result<i64, String> {
     }
 }
 
+/// Parses `time=ts` into a field and the name of its column.
 fn field(text: &str) -> Result<(Field, String), String> {
     let (field, name) = text.split_once('=').ok_or("expected a field and a column, such as time=ts")?;
     Ok((field.trim().to_lowercase().parse()?, name.trim().to_owned()))
 }
 
+/// Parses `a.log=+01:00` into a name and its offset from UTC, in seconds.
 fn zone(text: &str) -> Result<(String, i32), &'static str> {
     let parse = || {
-        let (name, offset) = text.rsplit_once('=').filter(|it| it.1.starts_with(['+', '-']))?;
+        let (name, offset) = text.rsplit_once('=').filter(|(_, offset)| offset.starts_with(['+', '-']))?;
         let (hours, minutes) = offset[1..].split_once(':').unwrap_or((&offset[1..], "0"));
-        let part = |text: &str, limit| text.parse::<u8>().ok().filter(|it| *it < limit).map(i32::from);
+        let part =
+            |text: &str, limit| text.parse::<u8>().ok().filter(|number| *number < limit).map(i32::from);
         let seconds = part(hours, 24)? * 3_600 + part(minutes, 60)? * 60;
         Some((name.to_owned(), if offset.starts_with('-') { -seconds } else { seconds }))
     };
     parse().ok_or("expected a name and an offset from UTC, such as a.log=+01:00")
+}
+
+/// Fails, with the nearest name, unless a model exists.
+fn ensure_model(model: &str) -> anyhow::Result<()> {
+    let names = || MODELS.iter().map(|(name, _)| *name);
+    // `owner-aware` is an unlisted alias of `owner-mutex`.
+    if model == "owner-aware" || names().any(|name| name == model) {
+        return Ok(());
+    }
+    let near = names().min_by_key(|name| strsim::damerau_levenshtein(name, model)).unwrap_or_default();
+    bail!("--model {model}: there is no such model; did you mean {near}? `fencepost check --help` lists them")
 }
 
 impl Arguments {
@@ -170,18 +185,13 @@ impl Arguments {
     }
 
     pub(super) fn options(&self) -> anyhow::Result<Options> {
-        let (Arguments { input, model, .. }, mut options) = (self, Options::default());
-        let names = || MODELS.iter().map(|(name, _)| *name);
-        if let Some(model) =
-            model.model.as_deref().filter(|model| *model != "owner-aware" && names().all(|it| it != *model))
-        {
-            let near =
-                names().min_by_key(|name| strsim::damerau_levenshtein(name, model)).unwrap_or_default();
-            bail!(
-                "--model {model}: there is no such model; did you mean {near}? `fencepost check --help` lists them"
-            );
+        let Arguments { input, model, .. } = self;
+        if let Some(name) = &model.model {
+            ensure_model(name)?;
         }
-        let is = |flag: &Option<String>, word: &str| flag.as_ref().map(|it| it == word);
+        // A flag that is absent stays `None`, which leaves the choice to the library.
+        let is = |flag: &Option<String>, word: &str| flag.as_ref().map(|given| given == word);
+        let mut options = Options::default();
         options.fields.clone_from(&input.field);
         options.patterns.clone_from(&input.pattern);
         options.allowed.clone_from(&input.allow);

@@ -1,4 +1,7 @@
-//! Finds and opens the files of each history.
+//! Finds and opens the files that `fencepost check` reads.
+//!
+//! Each file is one history, unless `--merge` joins them. A directory is searched recursively. Of a saved run or a
+//! Jepsen run in it, only the history is taken.
 
 use std::path::{Path, PathBuf};
 
@@ -9,9 +12,9 @@ use fencepost_scenarios::folder;
 use crate::cli::input::{name, source};
 
 /// The files in which Jepsen stores a history, best first.
-const STORED: [&str; 3] = ["history.edn", "history.txt", "jepsen.log"];
+const JEPSEN_HISTORIES: [&str; 3] = ["history.edn", "history.txt", "jepsen.log"];
 /// Files that only the directory of a Jepsen run has.
-const RUN_MARKERS: [&str; 3] = ["results.edn", "test.jepsen", "test.fressian"];
+const JEPSEN_MARKERS: [&str; 3] = ["results.edn", "test.jepsen", "test.fressian"];
 
 /// Returns the name and the files of each history.
 pub(super) fn histories(paths: &[PathBuf], merge: bool) -> anyhow::Result<Vec<(String, Vec<PathBuf>)>> {
@@ -32,10 +35,10 @@ fn below(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
     files.retain(|file| {
         let describes_run = file.ends_with("run.json") && file.with_file_name("history.jsonl").is_file();
         // The outermost run counts: Jepsen repeats each key's part of the history in a subdirectory.
-        let parents = file.ancestors().skip(1).take_while(|it| it.starts_with(directory));
+        let parents = file.ancestors().skip(1).take_while(|parent| parent.starts_with(directory));
         file.is_file()
             && !describes_run
-            && parents.filter_map(jepsen_history).last().is_none_or(|it| it == *file)
+            && parents.filter_map(jepsen_history).last().is_none_or(|history| history == *file)
     });
     ensure!(!files.is_empty(), "{}: the directory contains no files", directory.display());
     Ok(files)
@@ -46,20 +49,21 @@ fn jepsen_history(directory: &Path) -> Option<PathBuf> {
     let find = |name: &str| {
         [name.to_owned(), format!("{name}.gz")]
             .into_iter()
-            .map(|it| directory.join(it))
-            .find(|it| it.is_file())
+            .map(|name| directory.join(name))
+            .find(|path| path.is_file())
     };
     let has = |name: &str| find(name).is_some();
-    let is_run = RUN_MARKERS.into_iter().any(has) || (has("history.edn") && has("jepsen.log"));
-    is_run.then(|| STORED.into_iter().find_map(find))?
+    let is_run = JEPSEN_MARKERS.into_iter().any(has) || (has("history.edn") && has("jepsen.log"));
+    if is_run { JEPSEN_HISTORIES.into_iter().find_map(find) } else { None }
 }
 
 /// Opens the files of one history, and names each by the part of its path that sets it apart.
 pub(super) fn open(files: &[PathBuf], memory: usize, quiet: bool) -> anyhow::Result<Vec<Source<'_>>> {
-    let common = files[0].ancestors().skip(1).find(|it| files.iter().all(|file| file.starts_with(it)));
+    let common =
+        files[0].ancestors().skip(1).find(|parent| files.iter().all(|file| file.starts_with(parent)));
     let mut sources = Vec::new();
     for file in files {
-        let short = name(common.and_then(|it| file.strip_prefix(it).ok()).unwrap_or(file));
+        let short = name(common.and_then(|common| file.strip_prefix(common).ok()).unwrap_or(file));
         let source = source(&short, file, memory, quiet);
         sources.push(if files.len() > 1 { source.context(name(file))? } else { source? });
     }

@@ -18,7 +18,7 @@ use fencepost_scenarios::Exit;
 use fencepost_scenarios::internal::exit_of_history;
 use serde_json::json;
 
-use super::{Checked, Job, require};
+use super::{Checked, Checker, require};
 
 /// The schema must be named within this many bytes of the first line.
 const HEADER_BYTES: u64 = 1 << 16;
@@ -32,7 +32,7 @@ pub(super) fn is_native(source: &Source<'_>) -> bool {
     read.is_ok() && String::from_utf8_lossy(&first).contains("fencepost.history/")
 }
 
-/// Converts the lock operations to JSON Lines. Each stays on its line.
+/// Converts the lock operations to JSON Lines. Each keeps its line number, so that a report cites the original file.
 pub(super) fn lock_operations<'s>(source: &Source<'_>) -> anyhow::Result<Source<'s>> {
     let (mut text, mut next_line) = (Vec::new(), 1);
     for event in lock_events(source.text()?)? {
@@ -41,6 +41,7 @@ pub(super) fn lock_operations<'s>(source: &Source<'_>) -> anyhow::Result<Source<
         if let (Kind::Invoke, F::Acquire, Value::Lock(lock)) = (event.kind, &event.f, &mut event.value) {
             lock.owner = None;
         }
+        // Blank lines replace the other entries.
         text.extend((next_line..event.line).take(HEADER_BYTES as usize).map(|_| b'\n'));
         next_line = event.line + 1;
         write_jsonl([&event], &mut text)?;
@@ -49,15 +50,16 @@ pub(super) fn lock_operations<'s>(source: &Source<'_>) -> anyhow::Result<Source<
         .converted_from("the lock operations of a Fencepost history"))
 }
 
-pub(super) fn check(name: &str, source: &Source<'_>, job: &Job<'_>) -> anyhow::Result<Checked> {
+pub(super) fn check(name: &str, source: &Source<'_>, checker: &Checker<'_>) -> anyhow::Result<Checked> {
     ensure!(
-        !job.arguments.describes_history(),
+        !checker.arguments.describes_history(),
         "a Fencepost history describes itself, so the input and model flags do not apply; remove them, or pass --model \
          to check only its lock operations"
     );
     let analysis = jsonl::analyse(source.text()?)?;
-    let has_page = job.arguments.report.is_some();
-    let fits = analysis.counts.operations <= job.options.budget.memory as u64 / OPERATION_BYTES;
+    let has_page = checker.arguments.report.is_some();
+    let fits = analysis.counts.operations <= checker.options.budget.memory as u64 / OPERATION_BYTES;
+    // The analysis streams the file. The entries are loaded only if they fit into --memory, or the page needs them.
     let history = if fits || has_page { Some(jsonl::read_compact(source.text()?)?) } else { None };
     let history = history.as_ref().map(|(header, entries)| (header, &entries[..]));
     let native = Native::new(&analysis, history);
@@ -70,21 +72,18 @@ pub(super) fn check(name: &str, source: &Source<'_>, job: &Job<'_>) -> anyhow::R
     let blame: Vec<_> = analysis.findings.iter().map(|finding| native.blame(finding)).collect();
     let checked = Checked {
         exit,
-        text: native.render(name, job.view),
+        text: native.render(name, checker.view),
         document: json!({ "history": name, "verdict": status.name(), "analysis": analysis, "blame": blame }),
         part: history
             .filter(|_| has_page)
             .map(|(header, entries)| Part::own(name, header, entries, &analysis)),
     };
-    let is_shared = history.is_none_or(|(_, entries)| has_shared_lock(entries));
-    require::apply(
-        &job.arguments.require,
-        |name| count(&analysis, name),
-        is_shared,
-        |_| false,
-        checked,
-        job.view,
-    )
+    let counts = require::Counts {
+        bounds: &|name| count(&analysis, name),
+        may_exceed: &|_| false,
+        is_shared: history.is_none_or(|(_, entries)| has_shared_lock(entries)),
+    };
+    require::apply(&checker.arguments.require, &counts, checked, checker.view)
 }
 
 /// Returns `true` if two workers acquired the same lock.
@@ -98,6 +97,7 @@ fn has_shared_lock(entries: &[Entry]) -> bool {
     })
 }
 
+/// Returns a count for `--require`, which is exact here, or `None` if the history lacks the records for it.
 fn count(Analysis { counts, data_known, .. }: &Analysis, name: &str) -> Option<RangeInclusive<u64>> {
     let count = match name {
         "double_holders" => counts.double_holders,

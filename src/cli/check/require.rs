@@ -1,4 +1,7 @@
-//! `--require`, for counts that a recorded history may only bound.
+//! Evaluates `fencepost check --require`.
+//!
+//! A log often gives only bounds for a count, such as 0 to 2 double holders. A requirement holds if every possible
+//! value meets it, fails if none does, and is otherwise unknown.
 
 use std::ops::RangeInclusive;
 
@@ -25,7 +28,7 @@ impl Requirement {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let expected = "expected a count and a condition, such as double_holders=0 or 'stale_accepted<3'";
         let (name, condition) = text.split_at(text.find(['=', '<', '>']).ok_or(expected)?);
-        let count = Report::COUNTS.iter().find(|it| **it == name.trim());
+        let count = Report::COUNTS.iter().find(|count| **count == name.trim());
         let count =
             count.ok_or_else(|| format!("the counts of a history are {}", Report::COUNTS.join(", ")))?;
         let comparison =
@@ -53,25 +56,35 @@ fn is_of_data(count: &str) -> bool {
     matches!(Count::named(count), Some(Count::LostDebits | Count::DoubleDebits | Count::PhantomDebits))
 }
 
-/// Evaluates the requirements and adds their outcomes to every output. Unless some lock `is_shared` between clients,
-/// the absence of double holders and stale writes shows nothing. A count that `may_exceed` its bounds meets no upper limit.
+/// The counts of one history, by name.
+pub(super) struct Counts<'a> {
+    /// Returns the least and the greatest value of a count, or `None` if the history lacks the records for it.
+    pub(super) bounds: &'a dyn Fn(&str) -> Option<RangeInclusive<u64>>,
+    /// Returns `true` if the log may hide cases beyond those bounds, so that the count meets no upper limit.
+    pub(super) may_exceed: &'a dyn Fn(&str) -> bool,
+    /// Whether some lock had two clients. If none had, the absence of double holders and stale writes shows nothing.
+    pub(super) is_shared: bool,
+}
+
+/// Evaluates the requirements and adds their outcomes to every output.
 pub(super) fn apply(
     requirements: &[Requirement],
-    bounds: impl Fn(&str) -> Option<RangeInclusive<u64>>,
-    is_shared: bool,
-    may_exceed: impl Fn(&str) -> bool,
+    counts: &Counts<'_>,
     mut checked: Checked,
     view: View,
 ) -> anyhow::Result<Checked> {
     let (paint, mut outcomes) = (Paint::new(view.colour), Vec::new());
     for Requirement { text, count, comparison } in requirements {
-        let found = bounds(count)
+        let found = (counts.bounds)(count)
             .with_context(|| format!("--require {text}: the history lacks the records to count {count}"))?;
-        let is_open = may_exceed(count);
+        let is_open = (counts.may_exceed)(count);
+        // Two samples stand for all greater values: the next one and a very large one.
         let beyond = [found.end() + 1, u64::from(u32::MAX)].into_iter().filter(|_| is_open);
-        let may = |expected| found.clone().chain(beyond.clone()).any(|it| comparison.holds(it) == expected);
-        let is_untested = !is_shared && *found.end() == 0 && !is_of_data(count);
-        let (outcome, word, exit) = match (may(true), may(false)) {
+        let possible = || found.clone().chain(beyond.clone());
+        let may_hold = possible().any(|number| comparison.holds(number));
+        let may_fail = possible().any(|number| !comparison.holds(number));
+        let is_untested = !counts.is_shared && *found.end() == 0 && !is_of_data(count);
+        let (outcome, word, exit) = match (may_hold, may_fail) {
             (_, false) if !is_untested => ("held", paint.good("ok"), Exit::AsExpected),
             (false, _) => ("failed", paint.harm("FAILED"), Exit::Safety),
             _ => ("unknown", paint.doubt("unknown"), Exit::Inconclusive),

@@ -1,4 +1,4 @@
-//! The outputs that `hunt` and `merge` share.
+//! Writes the results of a hunt, for `hunt` and for `merge`, which take the same output flags.
 
 use std::path::{Path, PathBuf};
 
@@ -59,6 +59,7 @@ pub(in crate::cli) fn publish(report: &Report, outputs: &Outputs, screen: &mut S
     outputs.write(Flag::Json, screen, || report.text());
     outputs.try_write(Flag::Junit, screen, || junit::hunt::junit(report));
     outputs.write(Flag::Report, screen, || page::hunt::page(report, save, &program::shared()));
-    outputs
-        .finish(report.exit(), screen, |it| terminal::hunt::text(report, save, &program, it.width, it.colour))
+    outputs.finish(report.exit(), screen, |screen| {
+        terminal::hunt::text(report, save, &program, screen.width, screen.colour)
+    })
 }

@@ -14,6 +14,7 @@ const HEARTBEAT: Duration = Duration::from_secs(10);
 
 pub(super) struct Progress {
     bar: ProgressBar,
+    /// The time of the last progress line.
     reported: Instant,
     /// The findings that were already printed.
     announced: Vec<String>,
@@ -30,8 +31,9 @@ impl Progress {
         }
     }
 
+    /// Prints each new finding, and updates the bar or prints a progress line if one is due.
     pub(super) fn show(&mut self, report: &Report, screen: &Screen) {
-        for line in report.findings.iter().map(|it| terminal::hunt::found(it, screen.width)) {
+        for line in report.findings.iter().map(|finding| terminal::hunt::found(finding, screen.width)) {
             if !self.announced.contains(&line) {
                 self.bar.suspend(|| screen.note(&line));
                 self.announced.push(line);

@@ -1,4 +1,5 @@
-//! Everything that has a name, by topic.
+//! The entries that `fencepost list` prints for each topic, built from the catalogues of scenarios, locks,
+//! libraries, fences, faults and parameters.
 
 use clap::ValueEnum;
 use fencepost_live::Plan;
@@ -64,7 +65,7 @@ impl Topic {
     pub(super) fn groups(self, builtins: &[Scenario]) -> Vec<Group> {
         // The built-in list opens with the headline scenarios, each of which compares several systems.
         let (headline, others) =
-            builtins.split_at(builtins.iter().take_while(|it| system(it).is_none()).count());
+            builtins.split_at(builtins.iter().take_while(|scenario| system(scenario).is_none()).count());
         match self {
             Topic::Scenarios => scenarios(headline, others),
             Topic::Locks => locks(headline),
@@ -89,30 +90,34 @@ fn system(scenario: &Scenario) -> Option<&'static str> {
 }
 
 fn scenarios(headline: &[Scenario], others: &[Scenario]) -> Vec<Group> {
-    let item = |it: &Scenario| {
-        let locks = Vec::from_iter(it.locks.iter().map(|lock| lock.name)).join(", ");
-        entry(&it.name, it.title())
-            .with([it.story().trim().to_owned(), format!("Locks: {locks}.")])
-            .with(live_servers(it).map(|servers| format!("`live` runs it on {servers}.")))
+    let item = |scenario: &Scenario| {
+        let locks = Vec::from_iter(scenario.locks.iter().map(|lock| lock.name)).join(", ");
+        entry(&scenario.name, scenario.title())
+            .with([scenario.story().trim().to_owned(), format!("Locks: {locks}.")])
+            .with(live_servers(scenario).map(|servers| format!("`live` runs it on {servers}.")))
     };
     let mut groups = vec![group("Headline scenarios: fencepost scenario NAME", headline.iter().map(item))];
     for family in catalogue::families().map(|family| Some(family.name)).chain([None]) {
         let heading = format!("Scenarios for {}", family.unwrap_or("several systems"));
-        groups.push(group(heading, others.iter().filter(|it| system(it) == family).map(item)));
+        groups.push(group(heading, others.iter().filter(|scenario| system(scenario) == family).map(item)));
     }
     groups
 }
 
 /// Names the values of `--server` with which `fencepost live` accepts a scenario, if there are any.
 fn live_servers(scenario: &Scenario) -> Option<String> {
-    let servers = Plan::servers_for(scenario);
-    let [yes, no] =
-        [true, false].map(|runs| Vec::from_iter(servers.iter().filter(|it| it.1 == runs).map(|it| it.0)));
-    match (yes.len(), no.len()) {
-        (0, _) => None,
-        (_, 0) => Some("any server".to_owned()),
-        (more, fewer) if more > fewer => Some(format!("any server except {}", no.join(", "))),
-        _ => Some(yes.join(", ")),
+    let (mut accepted, mut refused) = (Vec::new(), Vec::new());
+    for (server, can_run) in Plan::servers_for(scenario) {
+        if can_run { accepted.push(server) } else { refused.push(server) }
+    }
+    if accepted.is_empty() {
+        None
+    } else if refused.is_empty() {
+        Some("any server".to_owned())
+    } else if accepted.len() > refused.len() {
+        Some(format!("any server except {}", refused.join(", ")))
+    } else {
+        Some(accepted.join(", "))
     }
 }
 
@@ -139,31 +144,32 @@ fn locks(headline: &[Scenario]) -> Vec<Group> {
 }
 
 fn libraries() -> Vec<Group> {
-    let modelled =
-        catalogue::libraries().iter().filter_map(|it| catalogue::library(it.lock.name)).map(|it| {
-            let names =
-                it.lock.own_names().iter().filter(|it| !matches!(it.notation, Notation::Unmodelled(_)));
-            let settings =
-                Vec::from_iter(names.map(|it| format!("{} ({})", it.name, it.parameter))).join(", ");
-            entry(it.lock.name, it.lock.summary)
-                .with((!settings.is_empty()).then(|| format!("Its own names for --set: {settings}.")))
-                .with([
-                    format!("Defaults: {}.", client::out_of_the_box(it).join(", ")),
-                    format!("Requests: {}.", it.requests().phrases().join("; ")),
-                    format!("Not modelled: {}.", it.omits),
-                    format!("{}. The model follows version {} of {}.", it.evidence(), it.version, it.source),
-                ])
-                .with(
-                    adapter_for(it.lock.name)
-                        .map(|name| format!("To test the real one: audit --library {name}")),
-                )
-        });
+    let modelled = catalogue::libraries().iter().filter_map(|library| catalogue::library(library.lock.name));
+    let modelled = modelled.map(|library| {
+        let lock = &library.lock;
+        let own_names =
+            lock.own_names().iter().filter(|own| !matches!(own.notation, Notation::Unmodelled(_)));
+        let settings =
+            Vec::from_iter(own_names.map(|own| format!("{} ({})", own.name, own.parameter))).join(", ");
+        entry(lock.name, lock.summary)
+            .with((!settings.is_empty()).then(|| format!("Its own names for --set: {settings}.")))
+            .with([
+                format!("Defaults: {}.", client::out_of_the_box(library).join(", ")),
+                format!("Requests: {}.", library.requests().phrases().join("; ")),
+                format!("Not modelled: {}.", library.omits),
+                format!(
+                    "{}. The model follows version {} of {}.",
+                    library.evidence(),
+                    library.version,
+                    library.source
+                ),
+            ])
+            .with(adapter_for(lock.name).map(|name| format!("To test the real one: audit --library {name}")))
+    });
     let unmodelled = adapters().into_iter().filter(|(name, _)| catalogue::library(name).is_none());
-    let unmodelled = unmodelled.map(|(name, it)| {
-        entry(
-            name,
-            format!("{} on {}", if it.is_election { "a leader election" } else { "a lock" }, it.server),
-        )
+    let unmodelled = unmodelled.map(|(name, adapter)| {
+        let kind = if adapter.is_election { "a leader election" } else { "a lock" };
+        entry(name, format!("{kind} on {}", adapter.server))
     });
     vec![
         group("Libraries: --library NAME (for other servers, see the parameter deployment)", modelled),
@@ -172,9 +178,9 @@ fn libraries() -> Vec<Group> {
 }
 
 fn fences() -> Vec<Group> {
-    let workloads = WORKLOADS.iter().map(|it| {
-        entry(it.name, it.summary)
-            .with([format!("Fences: {}.", Vec::from_iter(it.fences().map(fence_label)).join(", "))])
+    let workloads = WORKLOADS.iter().map(|workload| {
+        entry(workload.name, workload.summary)
+            .with([format!("Fences: {}.", Vec::from_iter(workload.fences().map(fence_label)).join(", "))])
     });
     vec![
         group(
@@ -190,41 +196,51 @@ fn fences() -> Vec<Group> {
 
 fn faults() -> Vec<Group> {
     let (scene, client) = (Scene::everything(), CLIENTS.all.expect("the clients have a role"));
-    let presets = presets::all().map(|it| entry(it.name, it.meaning).with([it.written()]));
+    let presets = presets::all().map(|preset| entry(preset.name, preset.meaning).with([preset.written()]));
     let roles = scene
         .roles()
         .into_iter()
-        .map(|it| entry(it.name, it.meaning).with([format!("Plural: {}.", it.plural)]));
+        .map(|role| entry(role.name, role.meaning).with([format!("Plural: {}.", role.plural)]));
     let points = scene
         .points()
         .into_iter()
-        .map(|it| entry(it.name, it.meaning).with([format!("Each {} reaches it.", it.by)]));
+        .map(|point| entry(point.name, point.meaning).with([format!("Each {} reaches point.", point.by)]));
     vec![
-        group("Faults: kind = \"NAME\" in a scenario file", kinds::all().map(kind)),
-        group("Causes of a pause: cause = \"NAME\"", CAUSES.iter().map(|it| entry(it.0, it.2))),
-        group("Shapes of a partition: shape = \"NAME\"", SHAPES.iter().map(|it| entry(it.0, it.2))),
+        group("Faults: kind = \"NAME\" in a scenario file", kinds::all().map(fault_kind)),
+        group(
+            "Causes of a pause: cause = \"NAME\"",
+            CAUSES.iter().map(|&(name, _, meaning)| entry(name, meaning)),
+        ),
+        group(
+            "Shapes of a partition: shape = \"NAME\"",
+            SHAPES.iter().map(|&(name, _, meaning)| entry(name, meaning)),
+        ),
         group("Fault presets: preset = \"NAME\"", presets),
         group("Targets: roles, resolved when the fault begins", roles),
         group(
             "Targets: subsets of a role, such as the clients",
-            PARTS.iter().map(|it| entry(it.of(&client), it.meaning)),
+            PARTS.iter().map(|part| entry(part.of(&client), part.meaning)),
         ),
-        group("Targets: nodes", scene.nodes().into_iter().map(|it| entry(shown(&it), it.meaning))),
+        group("Targets: nodes", scene.nodes().into_iter().map(|node| entry(shown(&node), node.meaning))),
         group("Triggers: at = { point = \"NAME\", occurrence = 1 }", points),
-        group("Triggers: at = \"first-NAME + 50ms\"", scene.events().into_iter().map(|it| entry(it.0, it.1))),
+        group(
+            "Triggers: at = \"first-NAME + 50ms\"",
+            scene.events().into_iter().map(|(name, meaning)| entry(name, meaning)),
+        ),
     ]
 }
 
-fn kind(kind: &FaultKindInfo) -> Entry {
+fn fault_kind(kind: &FaultKindInfo) -> Entry {
     let end = match kind.end {
         End::IfWanted(effect) => format!("After the optional duration, {effect}."),
         End::Always(effect) => format!("After the required duration, {effect}."),
         End::ByItself(when) => format!("It ends {when}, and takes no duration."),
     };
-    entry(kind.name, kind.meaning).with([end]).with(kind.own_keys().iter().map(key))
+    entry(kind.name, kind.meaning).with([end]).with(kind.own_keys().iter().map(describe_key))
 }
 
-fn key(key: &Key) -> String {
+/// Describes one key of a fault in a scenario file.
+fn describe_key(key: &Key) -> String {
     let values = match key.value {
         Value::Number(bound) => format!(" Values: {}.", bound.kind.within(bound.allowed)),
         _ => String::new(),

@@ -1,4 +1,7 @@
-//! The kinds of file that an output can go to. Regular files are replaced atomically, and other file types never.
+//! Resolves the path of an output flag to the kind of file behind it, and writes to that.
+//!
+//! A regular file is replaced atomically. Any other kind, such as a pipe, a device or `/dev/stdout`, is written in
+//! place, because renaming over it would destroy it.
 
 use std::fs::{self, File, FileType};
 use std::io::{self, ErrorKind, Write};
@@ -16,10 +19,12 @@ pub(super) enum Target {
     /// A regular or new file, with symbolic links resolved.
     File(PathBuf),
     /// A pipe or device.
-    Open(PathBuf),
+    Stream(PathBuf),
     /// An open descriptor such as `/dev/fd/3`, whose existing content must be kept.
     Append(PathBuf),
+    /// A Unix socket to connect to.
     Socket(PathBuf),
+    /// `/dev/stdout` or another path to it. Unlike with `-`, the usual text is printed too.
     Stdout,
     Stderr,
 }
@@ -42,12 +47,14 @@ impl Target {
             Target::InsteadOfText | Target::Stdout => return screen.print(text),
             Target::Stderr => io::stderr().write_all(escape::terminal(text, false).as_bytes()),
             Target::File(path) => whole_file::write(path, |file| file.write_all(text.as_bytes())),
-            Target::Open(path) => {
-                File::options().write(true).open(path).and_then(|it| write_and_flush(it, text))
+            Target::Stream(path) => {
+                File::options().write(true).open(path).and_then(|file| write_and_flush(file, text))
             }
-            Target::Append(path) => {
-                File::options().append(true).create(true).open(path).and_then(|it| write_and_flush(it, text))
-            }
+            Target::Append(path) => File::options()
+                .append(true)
+                .create(true)
+                .open(path)
+                .and_then(|file| write_and_flush(file, text)),
             Target::Socket(path) => to_socket(path, text),
         };
         Ok(written?)
@@ -59,6 +66,7 @@ fn write_and_flush(mut file: File, text: &str) -> io::Result<()> {
     file.flush()
 }
 
+/// Follows symbolic links one at a time, so that a link to a descriptor is recognised, and one to a new file works.
 fn resolve(path: &Path) -> anyhow::Result<Target> {
     if path == Path::new("-") {
         return Ok(Target::InsteadOfText);
@@ -66,11 +74,11 @@ fn resolve(path: &Path) -> anyhow::Result<Target> {
     let is_dir_name = path.as_os_str().to_string_lossy().ends_with(std::path::is_separator);
     let mut path = path.to_owned();
     for _ in 0..LINKS_MAX {
-        let dir = path.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        let dir = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         if let Ok(dir) = dir.canonicalize()
-            && let Some(open) = open_file(&dir, &path)
+            && let Some(target) = descriptor(&dir, &path)
         {
-            return Ok(open);
+            return Ok(target);
         }
         let file_type = match fs::symlink_metadata(&path) {
             Ok(metadata) => metadata.file_type(),
@@ -89,7 +97,7 @@ fn resolve(path: &Path) -> anyhow::Result<Target> {
         return Ok(match file_type {
             plain if plain.is_file() => Target::File(canonical(dir, &path)?),
             socket if is_socket(socket) => Target::Socket(path),
-            _ => Target::Open(path),
+            _ => Target::Stream(path),
         });
     }
     bail!("more than {LINKS_MAX} levels of symbolic links")
@@ -105,11 +113,11 @@ fn canonical(dir: &Path, path: &Path) -> io::Result<PathBuf> {
 
 /// Recognises an entry of a descriptor directory such as `/dev/fd` or `/proc/self/fd`, which only appears to be a
 /// link or a regular file.
-fn open_file(dir: &Path, path: &Path) -> Option<Target> {
+fn descriptor(dir: &Path, path: &Path) -> Option<Target> {
     let own = fs::canonicalize("/proc/self/fd");
     let is_own = dir == Path::new("/dev/fd") || own.is_ok_and(|own| own == dir);
-    let is_open = is_own || (dir.starts_with("/proc") && dir.ends_with("fd"));
-    if !is_open || path.metadata().is_err() {
+    let is_descriptor = is_own || (dir.starts_with("/proc") && dir.ends_with("fd"));
+    if !is_descriptor || path.metadata().is_err() {
         return None;
     }
     Some(match path.file_name()?.to_str()? {

@@ -1,4 +1,7 @@
 //! `fencepost review --symptom`: finds the causes that can explain an incident.
+//!
+//! Each known cause is simulated on the team's design. Answers to questions about the incident then narrow the
+//! list. They come from `--seen` and `--unknown`, and at a terminal from a dialogue.
 
 use std::io::{IsTerminal, stdin, stdout};
 use std::path::PathBuf;
@@ -10,13 +13,12 @@ use fencepost_reports::numbers::counted;
 use fencepost_scenarios::internal::Failure;
 use fencepost_scenarios::internal::incident::{Answer, Diagnosis, Incident, Question, Replies, Symptom};
 use fencepost_scenarios::review::{Design, ReviewError};
-use fencepost_scenarios::runner::Options;
-use indicatif::{ProgressBar, ProgressFinish};
 
 use super::{Arguments, pauses};
 use crate::cli::interrupt;
 use crate::cli::output::{Flag, Outputs};
 use crate::cli::program;
+use crate::cli::progress::spinner;
 use crate::cli::screen::Screen;
 
 /// The longest time that a team can report, in nanoseconds.
@@ -78,6 +80,7 @@ impl IncidentArguments {
         Ok(Some((incident, replies)))
     }
 
+    /// Collects the answers from the flags. Fails if one does not fit the symptom, or contradicts another.
     fn replies(&self, symptom: Symptom) -> anyhow::Result<Replies> {
         let (mut replies, name) = (Replies::default(), symptom.name());
         let flagged = [(self.recovered, Answer::Recovered), (self.after_deployment, Answer::Deployment)];
@@ -118,7 +121,9 @@ impl IncidentArguments {
                 );
             }
             let is_new = replies.to(question).is_none() && !replies.unknown.contains(&question);
-            replies.unknown.extend(is_new.then_some(question));
+            if is_new {
+                replies.unknown.push(question);
+            }
         }
         Ok(replies)
     }
@@ -135,18 +140,21 @@ fn with_replies(incident: Incident, replies: &Replies) -> Incident {
 
 /// Reads the number of an answer from the terminal. Returns `false` at the end of the input.
 fn read_reply(prompt: &Prompt, replies: &mut Replies, screen: &Screen) -> anyhow::Result<bool> {
-    let last = prompt.answers.len() + 1;
+    // The answers are numbered from 1, and the number after them means that the user does not know.
+    let dont_know = prompt.answers.len() + 1;
     loop {
-        screen.print_verbatim(&format!("Type 1 to {last}, or press Enter if you don't know: "))?;
+        screen.print_verbatim(&format!("Type 1 to {dont_know}, or press Enter if you don't know: "))?;
         let mut line = String::new();
         if stdin().read_line(&mut line)? == 0 {
             screen.print("\n\n")?;
             return Ok(false);
         }
-        let number = if line.trim().is_empty() { Ok(last) } else { line.trim().parse() };
+        let number = if line.trim().is_empty() { Ok(dont_know) } else { line.trim().parse() };
         match number {
-            Ok(number) if number == last => replies.unknown.push(prompt.question),
-            Ok(number) if (1..last).contains(&number) => replies.answers.push(prompt.answers[number - 1]),
+            Ok(number) if number == dont_know => replies.unknown.push(prompt.question),
+            Ok(number) if (1..dont_know).contains(&number) => {
+                replies.answers.push(prompt.answers[number - 1])
+            }
             _ => continue,
         }
         screen.print("\n")?;
@@ -195,6 +203,7 @@ pub(super) fn run(
         has_shown_recovery |= prompt.shows_recovery;
         screen.print(prompt.text.trim_start_matches('\n'))?;
         is_asking = read_reply(&prompt, &mut replies, screen)?;
+        // Most answers only filter the causes, and need no new simulation.
         if with_replies(incident, &replies) != diagnosis.incident {
             diagnosis = simulate(design, with_replies(incident, &replies), threads, screen)?;
         }
@@ -211,7 +220,9 @@ pub(super) fn run(
         outputs.note(format!("saved {saved} in {}; the first line of each file replays it", dir.display()));
     }
     Ok(outputs
-        .finish(diagnosis.exit(), screen, |it| report.text(it.width, it.colour, arguments.verbose))
+        .finish(diagnosis.exit(), screen, |screen| {
+            report.text(screen.width, screen.colour, arguments.verbose)
+        })
         .code())
 }
 
@@ -221,12 +232,11 @@ fn simulate(
     threads: usize,
     screen: &Screen,
 ) -> anyhow::Result<Diagnosis> {
-    let options = Options { threads, stop: Some(&interrupt::INTERRUPTED), ..Options::default() };
-    let spinner = if screen.is_quiet() { ProgressBar::hidden() } else { ProgressBar::new_spinner() };
-    let spinner = spinner.with_finish(ProgressFinish::AndClear);
+    let options = interrupt::run_options(threads);
+    let spinner = spinner(screen.is_quiet());
     let progress = |failure: &Failure| spinner.set_message(format!("simulating the cause {}", failure.name));
     match Diagnosis::run(design, incident, &options, &progress) {
-        // This error determines its own exit status.
+        // `cli::run` takes the exit status from a `RunError`, so that must not stay wrapped.
         Err(ReviewError::Run(error)) => Err(error.into()),
         result => Ok(result?),
     }

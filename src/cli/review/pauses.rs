@@ -1,4 +1,4 @@
-//! The flags of `review` that size a lease from observed pauses.
+//! Reads the GC logs and other lists of pauses that `review --pauses` names, from which the review sizes a lease.
 
 use std::path::PathBuf;
 
@@ -53,7 +53,7 @@ impl PauseArguments {
             return Ok(None);
         }
         ensure!(
-            self.leases.is_empty() || designs.iter().any(|it| has_lease(it.row().lock)),
+            self.leases.is_empty() || designs.iter().any(|design| has_lease(design.row().lock)),
             "--leases has no effect on a lock without a lease; omit it"
         );
         let mut sources = Vec::new();
@@ -71,6 +71,7 @@ impl PauseArguments {
         Ok(Some((pauses, usage)))
     }
 
+    /// Returns the time that the pauses cover, summed over all processes.
     fn period_ns(&self, pauses: &Pauses) -> anyhow::Result<i64> {
         let period_ns = match (self.observed, &pauses.period_ns) {
             (Some(ns), _) => {
@@ -102,8 +103,8 @@ impl PauseArguments {
 /// Parses a positive duration into nanoseconds. Logs cover days, which scenario files spell only as `P7D`.
 pub(super) fn duration(text: &str) -> Result<i64, &'static str> {
     let text = text.strip_suffix('d').map_or(text.to_owned(), |days| format!("P{days}D"));
-    let span = quantity::parse(Kind::Duration, &text).ok().filter(|it| it.is_single() && it.low > 0);
-    span.map(|it| it.low).ok_or("expected a positive duration with a unit, such as 90min, 12h or 7d")
+    let span = quantity::parse(Kind::Duration, &text).ok().filter(|span| span.is_single() && span.low > 0);
+    span.map(|span| span.low).ok_or("expected a positive duration with a unit, such as 90min, 12h or 7d")
 }
 
 fn lease(text: &str) -> Result<i64, &'static str> {
@@ -113,8 +114,11 @@ fn lease(text: &str) -> Result<i64, &'static str> {
         .ok_or("expected leases from 100ms to 24h, such as 5s,30s,2min")
 }
 
+/// Parses a percentage into a fraction of 1.
 fn share(text: &str) -> Result<f64, &'static str> {
-    let percent = text.strip_suffix('%').and_then(|it| it.trim().parse::<f64>().ok());
-    let percent = percent.filter(|it| (1e-6..=100.0).contains(it));
-    percent.map(|it| it / 100.0).ok_or("expected a percentage above 0 and up to 100, such as 25% or 0.5%")
+    let percent = text.strip_suffix('%').and_then(|number| number.trim().parse::<f64>().ok());
+    let percent = percent.filter(|percent| (1e-6..=100.0).contains(percent));
+    percent
+        .map(|percent| percent / 100.0)
+        .ok_or("expected a percentage above 0 and up to 100, such as 25% or 0.5%")
 }

@@ -204,7 +204,7 @@ fn faults() -> Vec<Group> {
     let points = scene
         .points()
         .into_iter()
-        .map(|point| entry(point.name, point.meaning).with([format!("Each {} reaches point.", point.by)]));
+        .map(|point| entry(point.name, point.meaning).with([format!("Each {} reaches it.", point.by)]));
     vec![
         group("Faults: kind = \"NAME\" in a scenario file", kinds::all().map(fault_kind)),
         group(

@@ -141,7 +141,8 @@ impl Line {
         self.after.as_ref().or(self.before.as_ref()).map_or(0, |result| result.seeds)
     }
 
-    /// A change is clear if the 95 % confidence intervals of the two rates do not overlap.
+    /// Returns the change in an anomaly's frequency. It is clear if the 95 % confidence intervals of the two rates do not
+    /// overlap.
     pub fn effect(&self, anomaly: Anomaly) -> Effect {
         let [Some(before), Some(after)] = self.runs(anomaly) else { return Effect::Unknown };
         let [old, new] = [before, after].map(|runs| Interval::wilson(runs, self.seeds()));
@@ -180,11 +181,14 @@ impl Comparison {
         let is_shown = |anomaly: &Anomaly| self.lines.iter().any(|line| line.shows(*anomaly));
         let worst = Anomaly::ALL.into_iter().find(is_shown).unwrap_or(Anomaly::WrongData);
         let adds_news = |anomaly: &Anomaly| {
-            let remains = own.runs(*anomaly)[1] > Some(0) && own.runs(worst)[1] <= Some(0);
-            remains
-                || own.shows(*anomaly) && (!own.shows(worst) || *anomaly == Anomaly::Stall)
-                || *anomaly == Anomaly::Stall
-                    && self.lines.iter().any(|line| line.effect(*anomaly) == Effect::Worse)
+            let remains_after = |anomaly| {
+                let [_, after] = own.runs(anomaly);
+                after > Some(0)
+            };
+            let is_stall = *anomaly == Anomaly::Stall;
+            remains_after(*anomaly) && !remains_after(worst)
+                || own.shows(*anomaly) && (!own.shows(worst) || is_stall)
+                || is_stall && self.lines.iter().any(|line| line.effect(*anomaly) == Effect::Worse)
         };
         Anomaly::ALL.into_iter().filter(|anomaly| *anomaly == worst || adds_news(anomaly)).collect()
     }

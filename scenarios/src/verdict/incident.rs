@@ -128,64 +128,14 @@ impl Sighting {
         if symptom.is_outage() {
             return outage(symptom, case, config).into_iter().collect();
         }
-        let chronicle = Chronicle::of(case.header, case.entries);
-        let belief = |hold: Option<Hold>| chronicle.grant(hold?)?.believed.first();
-        let between = |first: &Believed, second: &Believed| {
-            let end_ns = first.to.map_or(case.analysis.end_ns, |(at, _)| at.time_ns);
-            let longest_ns = nanos(*config.work.end() + *config.retry.end());
-            let from_ns = first.from.time_ns.abs_diff(second.from.time_ns);
-            Sighting {
-                from_ns,
-                to_ns: knows_work.then(|| (end_ns - first.from.time_ns).max(longest_ns).max(from_ns)),
-            }
-        };
-        // The checker compares the holders of one lock, but two clients may not even use the same one.
-        let overlaps = || {
-            let mut beliefs: Vec<_> = chronicle.grants.iter().flat_map(|grant| &grant.believed).collect();
-            beliefs.sort_by_key(|belief| belief.from.time_ns);
-            let overlap = |pair: &[&Believed]| {
-                let lasts = pair[0].to.is_none_or(|(at, _)| at.time_ns > pair[1].from.time_ns);
-                (lasts && pair[0].worker != pair[1].worker).then(|| between(pair[0], pair[1]))
-            };
-            beliefs.windows(2).filter_map(overlap).collect::<Vec<_>>()
-        };
-        let is_scheduled = config.workload.pace == Pace::AtEachTick;
+        let holders =
+            Holders { case, config, chronicle: Chronicle::of(case.header, case.entries), knows_work };
         match symptom {
-            Symptom::TwoHolders => overlaps(),
-            Symptom::LosesLock => chronicle.grants.iter().filter_map(loss).collect(),
-            Symptom::LostUpdate => {
-                let lost = case.analysis.findings.iter().filter(|finding| is_lost_update(finding));
-                let sighting = |finding: &Finding| {
-                    let pair = belief(finding.older).zip(belief(finding.newer));
-                    pair.map_or(Sighting { from_ns: 0, to_ns: None }, |(older, newer)| between(older, newer))
-                };
-                lost.map(sighting).collect()
-            }
-            _ => {
-                let mut first_runs = BTreeMap::new();
-                let repeats = case.entries.iter().filter_map(|entry| {
-                    let Event::Begin(begin) = &entry.event else { return None };
-                    let second = belief(begin.hold)?;
-                    let first = *first_runs.entry(begin.job).or_insert(second);
-                    let is_dead = matches!(first.to, Some((_, BeliefEnd::Dies)));
-                    // A client that tries again after an error knows that it does.
-                    let sighting = (first.worker != second.worker || is_dead && first != second)
-                        .then(|| between(first, second))?;
-                    // Nothing records that a tick has run, or that a dead client had started the job.
-                    let is_open = is_scheduled || is_dead;
-                    // A restart can give a process any phase, so it can come as soon as the first has let go.
-                    let released_ns = first
-                        .to
-                        .filter(|_| config.has_own_phases() && !is_dead)
-                        .map(|(end, _)| (end.time_ns - first.from.time_ns).max(nanos(config.lock_at_least)));
-                    Some(Sighting {
-                        from_ns: sighting.from_ns.min(released_ns.unwrap_or(u64::MAX)),
-                        to_ns: sighting.to_ns.filter(|_| !is_open),
-                    })
-                });
-                let repeats: Vec<_> = repeats.collect();
-                if is_scheduled { [repeats, overlaps()].concat() } else { repeats }
-            }
+            Symptom::TwoHolders => holders.overlaps(),
+            Symptom::LosesLock => holders.chronicle.grants.iter().filter_map(loss).collect(),
+            Symptom::LostUpdate => holders.lost_updates(),
+            _ if config.workload.pace == Pace::AtEachTick => [holders.repeats(), holders.overlaps()].concat(),
+            _ => holders.repeats(),
         }
     }
 
@@ -232,9 +182,95 @@ impl Sighting {
     }
 }
 
+/// The holders of one run, among which a second holder, a second run or a lost update is sought.
+struct Holders<'a> {
+    case: &'a Case<'a>,
+    config: &'a RunConfig,
+    chronicle: Chronicle,
+    /// Whether the length of a job is known, so that it limits how late a second client can come.
+    knows_work: bool,
+}
+
+impl Holders<'_> {
+    /// Returns the first period in which the client of a grant believed that it held the lock.
+    fn belief(&self, hold: Option<Hold>) -> Option<&Believed> {
+        self.chronicle.grant(hold?)?.believed.first()
+    }
+
+    /// Returns the times after `first` at which `second` could have begun: from the simulated one until the first job ends.
+    fn between(&self, first: &Believed, second: &Believed) -> Sighting {
+        let end_ns = first.to.map_or(self.case.analysis.end_ns, |(at, _)| at.time_ns);
+        let longest_ns = nanos(*self.config.work.end() + *self.config.retry.end());
+        let from_ns = first.from.time_ns.abs_diff(second.from.time_ns);
+        let to_ns = self.knows_work.then(|| (end_ns - first.from.time_ns).max(longest_ns).max(from_ns));
+        Sighting { from_ns, to_ns }
+    }
+
+    /// Returns a sighting for each client that began to hold a lock while the previous one still did.
+    ///
+    /// The checker's findings are not enough: it compares the holders of one lock, but two clients may not even use the
+    /// same one.
+    fn overlaps(&self) -> Vec<Sighting> {
+        let mut beliefs: Vec<_> = self.chronicle.grants.iter().flat_map(|grant| &grant.believed).collect();
+        beliefs.sort_by_key(|belief| belief.from.time_ns);
+        let mut sightings = Vec::new();
+        for (first, second) in beliefs.iter().zip(beliefs.iter().skip(1)) {
+            let still_holds = first.to.is_none_or(|(at, _)| at.time_ns > second.from.time_ns);
+            if still_holds && first.worker != second.worker {
+                sightings.push(self.between(first, second));
+            }
+        }
+        sightings
+    }
+
+    /// Returns a sighting for each lost update. One whose two holders are unknown can have had any timing.
+    fn lost_updates(&self) -> Vec<Sighting> {
+        let sighting = |finding: &Finding| match (self.belief(finding.older), self.belief(finding.newer)) {
+            (Some(older), Some(newer)) => self.between(older, newer),
+            _ => Sighting { from_ns: 0, to_ns: None },
+        };
+        self.case.analysis.findings.iter().filter(|finding| is_lost_update(finding)).map(sighting).collect()
+    }
+
+    /// Returns a sighting for each job that was started again, by another client or after the first one's death.
+    fn repeats(&self) -> Vec<Sighting> {
+        let config = self.config;
+        let mut first_runs = BTreeMap::new();
+        let mut sightings = Vec::new();
+        for entry in self.case.entries {
+            let Event::Begin(begin) = &entry.event else { continue };
+            let Some(second) = self.belief(begin.hold) else { continue };
+            let first = *first_runs.entry(begin.job).or_insert(second);
+            let is_dead = matches!(first.to, Some((_, BeliefEnd::Dies)));
+            // A client that tries again after an error knows that it does.
+            let is_repeat = first.worker != second.worker || is_dead && first != second;
+            if !is_repeat {
+                continue;
+            }
+            let mut sighting = self.between(first, second);
+            // Nothing records that a tick has run, or that a dead client had started the job, so the second run can
+            // come however late.
+            if config.workload.pace == Pace::AtEachTick || is_dead {
+                sighting.to_ns = None;
+            }
+            // A restart can give a process any phase, so it can come as soon as the first has let go.
+            if let Some((end, _)) = first.to
+                && config.has_own_phases()
+                && !is_dead
+            {
+                let released_ns = (end.time_ns - first.from.time_ns).max(nanos(config.lock_at_least));
+                sighting.from_ns = sighting.from_ns.min(released_ns);
+            }
+            sightings.push(sighting);
+        }
+        sightings
+    }
+}
+
 /// Returns the error of a time that a team reports. People round, and count an outage from an earlier event.
 fn reporting_error_ns(incident: &Incident, seen_ns: u64) -> u64 {
-    seen_ns / if incident.symptom.is_outage() { 4 } else { 10 } + SLACK_NS
+    let relative_ns = if incident.symptom.is_outage() { seen_ns / 4 } else { seen_ns / 10 };
+    relative_ns + SLACK_NS
 }
 
 /// Returns the time after which a grant ended, or was given up as lost, while its holder was still at work.

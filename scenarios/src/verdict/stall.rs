@@ -177,7 +177,10 @@ impl Stall {
         // No session stays open on a dead server. The history ends it only when another server takes over.
         let is_on_dead_server = |blocker: &Blocker| {
             let midway_ns = outage.from_ns.midpoint(outage.to_ns);
-            let is_crash = |fault: &&Nemesis| matches!(**fault, Nemesis::Kill { node } | Nemesis::PowerOff { node } if case.is_server(node));
+            let is_crash = |fault: &&Nemesis| match **fault {
+                Nemesis::Kill { node } | Nemesis::PowerOff { node } => case.is_server(node),
+                _ => false,
+            };
             blocker.keeper == Keeper::Session
                 && blocker.end.is_some_and(|(_, cause)| cause == EndCause::Forgotten)
                 && active_faults(case, midway_ns, midway_ns).iter().any(is_crash)

@@ -39,6 +39,7 @@ impl Gap {
         }
     }
 
+    /// Returns the gap that the steps of a counterexample show, if any.
     fn of(steps: &[Step]) -> Option<Gap> {
         if (0..steps.len()).any(|index| earlier_holder(steps, index).is_some()) {
             return Some(Gap::SameToken);
@@ -62,6 +63,7 @@ impl Gap {
     }
 }
 
+/// Returns the client whose write takes effect in a step.
 fn accepted_writer(step: &Step) -> Option<usize> {
     match *step {
         Step::Write(id, Response::Accepted) | Step::Arrive(id, Response::Accepted) => Some(id),
@@ -108,8 +110,11 @@ impl Narration {
 struct Narrator<'a> {
     facts: Facts,
     steps: &'a [Step],
+    /// The word for a write: an update or a charge.
     noun: &'static str,
+    /// The word for what keeps a grant alive: a lease or a session.
     term: &'static str,
+    /// Whether a revoked grant is narrated as lost by the service, and not as having ended.
     loses_grant: bool,
 }
 

@@ -25,6 +25,7 @@ static REPORTS: LazyLock<Vec<Report>> = LazyLock::new(|| {
         let [symptom, cause, bug_of, source] = Vec::from_iter(row.split(',')).try_into().ok()?;
         Some(Report { symptom: symptom.parse().ok()?, cause, bug_of, source })
     };
+    // The header row names no symptom, and so is skipped.
     TABLE.lines().filter_map(parse).collect()
 });
 
@@ -34,7 +35,8 @@ impl Failure {
         self.reports(symptom).count()
     }
 
-    /// Returns that number, with the reports of this very symptom counted twice. Alone, those are too few to order the causes.
+    /// Returns the [`report_count`](Failure::report_count), with the reports of this very symptom counted twice. Alone,
+    /// those are too few to order the causes.
     pub(crate) fn frequency(&self, symptom: Symptom) -> usize {
         self.reports(symptom).map(|report| 1 + usize::from(report.symptom == symptom)).sum()
     }
@@ -47,9 +49,12 @@ impl Failure {
 
     /// Returns the addresses of the reports in which a bug of the lock's library led to this failure.
     pub fn known_bugs(&self, lock: &LockInfo) -> Vec<&'static str> {
+        if Library::of(lock).is_none() {
+            return Vec::new();
+        }
         let is_of_library = |name: &str| !name.is_empty() && lock.client_name().starts_with(name);
         let bugs = REPORTS.iter().filter(|report| report.cause == self.name && is_of_library(report.bug_of));
-        bugs.map(|report| report.source).filter(|_| Library::of(lock).is_some()).collect()
+        bugs.map(|report| report.source).collect()
     }
 }
 

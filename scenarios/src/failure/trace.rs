@@ -1,4 +1,8 @@
-//! What each cause leaves behind, and so its answer to the question about the lock or about the two runs.
+//! Predicts what a team would observe if a failure were the cause, so that its answers can rule causes out.
+//!
+//! A failure declares its [`Trace`]s, which hold for any lock. With a design, those give its *signs*: the possible
+//! answers to the question about the lock's state, or about the order of two runs. A dead holder, for example,
+//! leaves a lease whose expiry falls, but a session lock without any expiry.
 
 use super::Failure;
 use super::question::{Answer, LockState};
@@ -49,6 +53,8 @@ impl Trace {
         self.signs_of(design, symptom, design.is_borrowed())
     }
 
+    /// Returns the signs of the trace. If `is_borrowed`, the model only stands in for the team's lock, which may
+    /// differ.
     fn signs_of(self, design: &Design, symptom: Symptom, is_borrowed: bool) -> Vec<Answer> {
         use LockState::{Expiring, Permanent, Renewed};
         let profile = design.row().lock.profile();
@@ -102,6 +108,7 @@ impl Failure {
         let mechanism = run.mechanism.and_then(Failure::of);
         let diagnosed = mechanism.map(declared).unwrap_or_default();
         let mut traces = self.traces;
+        // The design's own entry allows nearly every trace, so the failure that was diagnosed in its run replaces it.
         if let Some(mechanism) = mechanism.filter(|_| self.is_design() && !diagnosed.is_empty()) {
             (signs, traces) = (diagnosed, mechanism.traces);
         } else if symptom.is_outage() {
@@ -143,6 +150,7 @@ impl Failure {
         let mut shown = run.mechanism.and_then(Failure::of).map(of_model).unwrap_or_default();
         shown.retain(|found| !(is_blocked && *found == FREE));
         shown.extend(of_model(self));
+        // A holder that died within an operation can leave a state that a death during its job would not.
         let leaves_more = run.is_mid_operation
             && self.traces.contains(&Trace::DeadOwner)
             && !shown.iter().all(|found| during_job.contains(found));

@@ -1,4 +1,7 @@
-//! The released names of failures, each as a view of its entry. The matches are exhaustive wherever the type allows it.
+//! Maps what each detector reports, such as a `Cause`, a `ClientBug` or a job's `Mistake`, to its catalogue entry.
+//!
+//! Those types were released before the catalogue, so they remain. The matches are exhaustive wherever the type
+//! allows it, so that a new variant does not compile without an entry.
 
 use fencepost_checker::finding::{Blame, ClientBug};
 use fencepost_models::catalogue::behaviour::Mistake;

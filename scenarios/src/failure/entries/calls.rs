@@ -1,4 +1,8 @@
-//! The application calls a correct lock in a way that leaves some of its work unprotected.
+//! Catalogue entries for the failures in which the application calls a correct lock in a way that leaves some of
+//! its work unprotected.
+//!
+//! Each static is a [`Failure`], with the words in which reports describe it and its fix. One that a diagnosis can
+//! simulate has a `staging`, which builds the scenarios that bring it about for a team's design.
 
 use crate::definition::incident::Symptom;
 use crate::experiment::stage::{Form, Load, Stage};

@@ -1,4 +1,7 @@
-//! The lock stays held while no job needs it.
+//! Catalogue entries for the failures in which the lock stays held while no job needs it.
+//!
+//! Each static is a [`Failure`], with the words in which reports describe it and its fix. One that a diagnosis can
+//! simulate has a `staging`, which builds the scenarios that bring it about for a team's design.
 
 use fencepost_models::client::profile::Lifetime;
 use fencepost_sim::fault::{FaultKind, Trigger};

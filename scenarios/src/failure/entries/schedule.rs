@@ -1,4 +1,8 @@
-//! The lock works, but the job's schedule starts it too often or not at all.
+//! Catalogue entries for the failures in which the lock works, but the job's schedule starts it too often or not at
+//! all.
+//!
+//! Each static is a [`Failure`], with the words in which reports describe it and its fix. One that a diagnosis can
+//! simulate has a `staging`, which builds the scenarios that bring it about for a team's design.
 
 use crate::definition::incident::Symptom;
 use crate::experiment::stage::{Form, Load, Stage};

@@ -1,4 +1,7 @@
-//! The lock service, or the storage, loses what it has acknowledged.
+//! Catalogue entries for the failures in which the lock service, or the storage, loses what it has acknowledged.
+//!
+//! Each static is a [`Failure`], with the words in which reports describe it and its fix. One that a diagnosis can
+//! simulate has a `staging`, which builds the scenarios that bring it about for a team's design.
 
 use fencepost_models::base::aims::SERVERS;
 use fencepost_models::internal::FLUSH as FLUSH_FAULT;

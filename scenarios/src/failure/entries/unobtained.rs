@@ -1,4 +1,8 @@
-//! The lock is free, but no client obtains it or makes progress under it.
+//! Catalogue entries for the failures in which the lock is free, but no client obtains it or makes progress under
+//! it.
+//!
+//! Each static is a [`Failure`], with the words in which reports describe it and its fix. One that a diagnosis can
+//! simulate has a `staging`, which builds the scenarios that bring it about for a team's design.
 
 use fencepost_sim::fault::{Fault, FaultKind};
 

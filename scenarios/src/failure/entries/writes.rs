@@ -1,4 +1,7 @@
-//! The application reads or writes its data in a way that no lock makes safe.
+//! Catalogue entries for the failures in which the application reads or writes its data in a way that no lock makes
+//! safe.
+//!
+//! Each static is a [`Failure`], with the words in which reports describe it and its fix.
 
 use crate::failure::{Failure, JobView};
 

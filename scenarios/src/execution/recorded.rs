@@ -35,8 +35,8 @@ impl RowResult {
         Ok(sum)
     }
 
-    /// Compares the rates of double holders and of the workload's data anomaly with those of `model`. Two rates agree if
-    /// their 95 % intervals overlap.
+    /// Compares the rates of double holders and of the workload's data anomaly with those of `model`. Two rates
+    /// agree if their 95 % intervals overlap.
     pub fn compared_with(&self, model: &RowResult) -> [Comparison; 2] {
         [Count::DoubleHolders, Count::harm_of(self.row.workload)].map(|count| {
             let rates = [self, model].map(|row| Rate { hits: row.tally(count).seeds, runs: row.seeds });

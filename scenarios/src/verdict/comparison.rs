@@ -141,8 +141,8 @@ impl Line {
         self.after.as_ref().or(self.before.as_ref()).map_or(0, |result| result.seeds)
     }
 
-    /// Returns the change in an anomaly's frequency. It is clear if the 95 % confidence intervals of the two rates do not
-    /// overlap.
+    /// Returns the change in an anomaly's frequency. It is clear if the 95 % confidence intervals of the two rates
+    /// do not overlap.
     pub fn effect(&self, anomaly: Anomaly) -> Effect {
         let [Some(before), Some(after)] = self.runs(anomaly) else { return Effect::Unknown };
         let [old, new] = [before, after].map(|runs| Interval::wilson(runs, self.seeds()));

@@ -197,7 +197,8 @@ impl Holders<'_> {
         self.chronicle.grant(hold?)?.believed.first()
     }
 
-    /// Returns the times after `first` at which `second` could have begun: from the simulated one until the first job ends.
+    /// Returns the times after `first` at which `second` could have begun: from the simulated one until the first
+    /// job ends.
     fn between(&self, first: &Believed, second: &Believed) -> Sighting {
         let end_ns = first.to.map_or(self.case.analysis.end_ns, |(at, _)| at.time_ns);
         let longest_ns = nanos(*self.config.work.end() + *self.config.retry.end());

@@ -31,8 +31,8 @@ pub(super) fn longest_retry_delay(config: &RunConfig) -> Duration {
     BACKOFF_FACTOR_MAX * *config.retry.end()
 }
 
-/// Returns the longest wait for an unused lock in a healthy system, in nanoseconds. It counts only half a lease, so that
-/// a handover that waits for the lease to expire can exceed it.
+/// Returns the longest wait for an unused lock in a healthy system, in nanoseconds. It counts only half a lease, so
+/// that a handover that waits for the lease to expire can exceed it.
 pub(crate) fn idle_allowed_ns(config: &RunConfig) -> u64 {
     nanos(config.lease / 2 + config.timeout + 2 * *config.retry.end())
 }
@@ -70,7 +70,8 @@ fn allowance_of(config: &RunConfig, lock: Option<&Lock>, is_silenced: impl FnOnc
         if waits_for_silent_peer && by_session { ttl.max(silent_session_lifetime(config, ttl)) } else { ttl };
     // A client that waits for a lease's row takes as long as any other waiter to notice that its server is gone.
     let blocked = if waits_for_silent_peer && !by_session { waiter_timeout } else { Duration::ZERO };
-    // A scheduled client that times the holder's lease itself starts at one tick, and can take over only at a later one.
+    // A scheduled client that times the holder's lease itself starts at one tick, and can take over only at a later
+    // one.
     let needs_ticks = config.workload.pace == Pace::AtEachTick && config.lock.profile().is_timed_by_waiters;
     let tick = if needs_ticks { config.tick_every } else { Duration::ZERO };
     nanos(

@@ -14,8 +14,8 @@ use fencepost_sim::RunEnd;
 
 use super::allowance::{longest_retry_delay, nanos};
 
-/// Returns how the run ended for its clients. A server that keeps probing one that has died or given up reaches the time
-/// limit long after the others have finished.
+/// Returns how the run ended for its clients. A server that keeps probing one that has died or given up reaches the
+/// time limit long after the others have finished.
 pub(crate) fn end_of_work(config: &RunConfig, output: &RunOutput) -> RunEnd {
     if output.end != RunEnd::TimeLimit {
         return output.end;
@@ -34,7 +34,8 @@ pub(crate) fn end_of_work(config: &RunConfig, output: &RunOutput) -> RunEnd {
     if is_over { RunEnd::Quiescent } else { output.end }
 }
 
-/// Returns `true` if a client's last request completed before `from_ns`. One that still awaits a response is not silent.
+/// Returns `true` if a client's last request completed before `from_ns`. One that still awaits a response is not
+/// silent.
 fn is_silent_from(output: &RunOutput, worker: WorkerId, from_ns: u64) -> bool {
     let is_silent = output.entries.iter().rev().find_map(|entry| match &entry.event {
         Event::Invoke(op) if op.worker == worker => Some(false),

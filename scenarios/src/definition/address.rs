@@ -1,4 +1,5 @@
-//! An address as a user or a configuration file writes it.
+//! Parses and formats an address such as `localhost:9200` or `/dev/log`, as a user allows it for an audited job or as
+//! that job's configuration names it.
 
 use std::fmt;
 use std::net::Ipv6Addr;
@@ -28,22 +29,30 @@ impl FromStr for AddressPattern {
         if whole.is_socket() || text.parse::<Ipv6Addr>().is_ok() {
             return Ok(whole);
         }
-        let (host, port) = match text.rsplit_once(':').filter(|_| !text.ends_with(']')) {
-            Some((host, port)) => (host, port.parse().ok().filter(|port| *port > 0).map(Some)),
-            None => (text, Some(None)),
+        let invalid = || {
+            "this is not a host, a host with a port, or the path of a socket\n\
+             for example: localhost:9200, api.example.com or /dev/log"
+                .to_owned()
+        };
+        let (host, port) = match text.rsplit_once(':') {
+            // In `[::1]`, the last colon is a part of the IPv6 address.
+            Some((host, port)) if !text.ends_with(']') => {
+                let port = port.parse::<u16>().ok().filter(|port| *port > 0).ok_or_else(invalid)?;
+                (host, Some(port))
+            }
+            _ => (text, None),
         };
         let bracketed = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
         // A bare number is a port, although a resolver would take it for an IP address.
         let is_name =
             host.chars().all(|character| character.is_ascii_alphanumeric() || "-._".contains(character))
                 && host.contains(|character: char| !character.is_ascii_digit());
-        let host = bracketed.filter(|ip| ip.parse::<Ipv6Addr>().is_ok()).or(is_name.then_some(host));
-        let address = host.zip(port).map(|(host, port)| AddressPattern { host: host.to_owned(), port });
-        address.ok_or_else(|| {
-            "this is not a host, a host with a port, or the path of a socket\n\
-             for example: localhost:9200, api.example.com or /dev/log"
-                .to_owned()
-        })
+        let host = match bracketed {
+            Some(ip) if ip.parse::<Ipv6Addr>().is_ok() => ip,
+            _ if is_name => host,
+            _ => return Err(invalid()),
+        };
+        Ok(AddressPattern { host: host.to_owned(), port })
     }
 }
 

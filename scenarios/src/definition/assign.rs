@@ -1,4 +1,6 @@
-//! Gives a parameter of a scenario another value.
+//! Overrides a parameter in a parsed scenario, and in every setup and fault that uses it.
+//!
+//! `file::overrides` parses the `--set` flag that calls for this.
 
 use std::sync::OnceLock;
 
@@ -17,7 +19,7 @@ impl Scenario {
         for setup in &mut changed.setups {
             assign(parameter, &mut setup.parameters, &mut setup.faults);
         }
-        match changed.overrides.iter_mut().find(|it| it.name == parameter.name) {
+        match changed.overrides.iter_mut().find(|earlier| earlier.name == parameter.name) {
             Some(earlier) => earlier.clone_from(parameter),
             None => changed.overrides.push(parameter.clone()),
         }
@@ -34,22 +36,25 @@ impl Scenario {
 
     /// Iterates over the names of the overridden parameters.
     pub(crate) fn overridden(&self) -> impl Iterator<Item = &String> {
-        self.overrides.iter().map(|it| &it.name)
+        self.overrides.iter().map(|given| &given.name)
     }
 
     /// Returns `false` if the parameters make a fault invalid, or leave no row.
     pub(crate) fn fits_parameters(&self) -> bool {
-        let fit = |parameters: &Parameters, faults: &[Template]| {
+        let are_valid = |parameters: &Parameters, faults: &[Template]| {
             // Of all that a fault can name, only the clients depend on a parameter.
             let scene = Scene { clients: parameters.clients(), ..Scene::everything() };
-            faults.iter().all(|it| valid::check_numbers(it).is_ok() && targets(it).all(|it| scene.has(it)))
+            faults.iter().all(|fault| {
+                valid::check_numbers(fault).is_ok() && targets(fault).all(|target| scene.has(target))
+            })
         };
-        fit(&self.parameters, &self.faults)
-            && self.setups.iter().all(|setup| fit(&setup.parameters, &setup.faults))
+        are_valid(&self.parameters, &self.faults)
+            && self.setups.iter().all(|setup| are_valid(&setup.parameters, &setup.faults))
             && !self.rows().is_empty()
     }
 }
 
+/// Overrides a parameter. A fault holds a copy of the range of each parameter that it refers to, so that changes too.
 fn assign(parameter: &Parameter, parameters: &mut Parameters, faults: &mut [Template]) {
     parameters.override_with(parameter);
     for fault in faults {

@@ -41,6 +41,8 @@ pub(crate) fn lacks_check(config: &RunConfig) -> bool {
     config.check() == CheckDepth::None || config.misuse() == Some(ClientMisuse::FinishesFirst)
 }
 
+/// Returns a phrase each for the client's renewal, deadline check and token. The renewal interval of `config` is
+/// stated only if `is_interval_known`: otherwise it is just one of the values that a run can draw.
 fn describe(config: &RunConfig, is_interval_known: bool) -> [String; 3] {
     let renewal = match config.renew_every().map(|every| every.as_nanos() as i64) {
         None => "no renewal".to_owned(),
@@ -79,26 +81,8 @@ impl Scenario {
     /// States the client settings in the file, and the settings that a lock cannot follow.
     pub fn setting_notes(&self, locks: &[&'static LockInfo]) -> Vec<String> {
         let locks = distinct(locks.iter().copied());
-        let mut notes = Vec::new();
-        let is_set = |name: &&str| self.parameters.get(name).is_some_and(|it| it.origin == Origin::File);
-        let in_file: Vec<String> = behaviour::SETTINGS
-            .iter()
-            .map(|it| it.name)
-            .filter(is_set)
-            .map(|name| self.parameters.flag(name))
-            .collect();
-        if !in_file.is_empty() {
-            notes.push(format!("The scenario sets {}.", in_file.join(", ")));
-        }
-        let rows = self.rows();
-        for expectation in self.expectations.iter().filter(|_| !self.is_modified()) {
-            if !rows.iter().any(|row| self.selects(expectation, *row)) {
-                notes.push(format!(
-                    "The expectation on line {} is not judged: tokens=off removes its rows.",
-                    expectation.line
-                ));
-            }
-        }
+        let mut notes = Vec::from_iter(self.file_settings_note());
+        notes.extend(self.unjudged_expectation_notes());
         notes.extend(locks.iter().filter_map(|lock| self.limited_lease(lock)));
         let refusals = locks.iter().filter_map(|lock| self.client_config(lock).library_refusal());
         notes.extend(
@@ -106,12 +90,7 @@ impl Scenario {
                 .into_iter()
                 .map(|why| format!("Only the model accepts these timings, because {why}.")),
         );
-        let ineffective: Vec<_> = locks.iter().map(|lock| (lock.name, self.ineffective(lock))).collect();
-        for entry @ (flag, reason) in distinct(ineffective.iter().flat_map(|(_, entries)| entries)) {
-            let affected = ineffective.iter().filter(|(_, entries)| entries.contains(entry));
-            let names: Vec<&str> = affected.map(|(name, _)| *name).collect();
-            notes.push(format!("{flag} does not apply to {}: {reason}.", names.join(", ")));
-        }
+        notes.extend(self.ineffective_setting_notes(&locks));
         let misses_data = |lock: &&'static LockInfo| {
             let placed = LockInfo { data: DataPlacement::Beside, ..**lock };
             self.faults_of(lock).iter().any(|fault| misses_ledger(fault, &placed))
@@ -126,6 +105,43 @@ impl Scenario {
         notes
     }
 
+    /// Lists the client settings that the file sets, or returns `None` if it sets none.
+    fn file_settings_note(&self) -> Option<String> {
+        let is_in_file =
+            |name: &&str| self.parameters.get(name).is_some_and(|parameter| parameter.origin == Origin::File);
+        let names = behaviour::SETTINGS.iter().map(|setting| setting.name).filter(is_in_file);
+        let flags: Vec<String> = names.map(|name| self.parameters.flag(name)).collect();
+        (!flags.is_empty()).then(|| format!("The scenario sets {}.", flags.join(", ")))
+    }
+
+    /// Reports each expectation that selects no row. The parser has matched each to a row, so `tokens=off` is the
+    /// cause. A modified scenario gets no such note, because none of its expectations is judged.
+    fn unjudged_expectation_notes(&self) -> Vec<String> {
+        let rows = self.rows();
+        let mut notes = Vec::new();
+        for expectation in &self.expectations {
+            if !self.is_modified() && !rows.iter().any(|row| self.selects(expectation, *row)) {
+                notes.push(format!(
+                    "The expectation on line {} is not judged: tokens=off removes its rows.",
+                    expectation.line
+                ));
+            }
+        }
+        notes
+    }
+
+    /// Returns one note for each ineffective setting and reason, which names all the locks that it concerns.
+    fn ineffective_setting_notes(&self, locks: &[&'static LockInfo]) -> Vec<String> {
+        let by_lock: Vec<_> = locks.iter().map(|lock| (lock.name, self.ineffective(lock))).collect();
+        let mut notes = Vec::new();
+        for entry @ (flag, reason) in distinct(by_lock.iter().flat_map(|(_, entries)| entries)) {
+            let affected = by_lock.iter().filter(|(_, entries)| entries.contains(entry));
+            let names: Vec<&str> = affected.map(|(name, _)| *name).collect();
+            notes.push(format!("{flag} does not apply to {}: {reason}.", names.join(", ")));
+        }
+        notes
+    }
+
     /// Checks that at least one of `locks` can follow each overridden client setting.
     ///
     /// # Errors
@@ -134,10 +150,11 @@ impl Scenario {
         let locks = distinct(locks.iter().copied());
         for name in self.overridden() {
             let refusal = |lock: &&'static LockInfo| {
-                let (_, reason) =
-                    self.unsupported(&self.client_config(lock)).into_iter().find(|(it, _)| it == name)?;
+                let unsupported = self.unsupported(&self.client_config(lock));
+                let (_, reason) = unsupported.into_iter().find(|(setting, _)| setting == name)?;
                 Some(format!("{} ({reason})", lock.name))
             };
+            // This is `Some` only if every lock refuses the setting.
             if let Some(refusals) = locks.iter().map(refusal).collect::<Option<Vec<_>>>() {
                 let (flag, refusals) = (self.parameters.flag(name), refusals.join(", "));
                 return Err(format!("{flag} does not apply to {refusals}\nomit it, or select another lock"));
@@ -148,7 +165,8 @@ impl Scenario {
 
     /// Describes the renewal, deadline check and token of a lock's clients.
     pub fn client_behaviour(&self, lock: &'static LockInfo) -> [String; 3] {
-        let is_fixed = |name| self.parameters_of(lock).get(name).is_some_and(|it| it.span.is_single());
+        let is_fixed =
+            |name| self.parameters_of(lock).get(name).is_some_and(|parameter| parameter.span.is_single());
         describe(&self.client_config(lock), ["lease", "renewals", "renew_every"].into_iter().all(is_fixed))
     }
 
@@ -162,6 +180,7 @@ impl Scenario {
         self.run_config(Row { lock, fence: FenceMode::Off, workload: &WORKLOADS[0] }, 0)
     }
 
+    /// States how a library's client behaves in these runs, and where that differs from the library's defaults.
     fn library_note(&self, library: &'static Library) -> String {
         let parameters = self.parameters_of(&library.lock);
         let mut parts = self.client_behaviour(&library.lock).to_vec();
@@ -169,7 +188,7 @@ impl Scenario {
             parts.push(parameters.flag("lease"));
         }
         parts.extend(library_defaults(library).map(|(name, default)| {
-            if parameters.get(name).is_some_and(|it| it.span == default) {
+            if parameters.get(name).is_some_and(|parameter| parameter.span == default) {
                 parameters.flag(name)
             } else {
                 format!(
@@ -179,15 +198,15 @@ impl Scenario {
                 )
             }
         }));
-        let (own, policy) = (library.requests(), self.client_config(&library.lock).request_policy());
-        let ([own_timeout, ..], [timeout, resends, .., owner]) = (own.phrases(), policy.phrases());
-        match own.timeout {
+        let (default, actual) = (library.requests(), self.client_config(&library.lock).request_policy());
+        let ([default_timeout, ..], [timeout, resends, .., owner]) = (default.phrases(), actual.phrases());
+        match default.timeout {
             Timeout::Application | Timeout::Session => {}
-            _ if timeout == own_timeout => parts.push(timeout),
-            _ => parts.push(format!("{timeout} (by default it {own_timeout})")),
+            _ if timeout == default_timeout => parts.push(timeout),
+            _ => parts.push(format!("{timeout} (by default it {default_timeout})")),
         }
-        parts.extend((own.resends != Resends::Never).then_some(resends));
-        parts.extend((own.owner != policy.owner).then_some(owner));
+        parts.extend((default.resends != Resends::Never).then_some(resends));
+        parts.extend((default.owner != actual.owner).then_some(owner));
         format!("{} runs with: {}. Not modelled: {}.", library.lock.name, parts.join(", "), library.omits)
     }
 
@@ -212,14 +231,15 @@ impl Scenario {
 
     /// Returns the name of each client setting that a lock cannot follow, with the reason.
     pub(crate) fn unsupported(&self, config: &RunConfig) -> Vec<(&'static str, &'static str)> {
-        let chosen = self.parameters_of(config.lock).get(DEPLOYMENT).filter(|it| it.span.high > 0);
-        let own = config.lock.profile().deployment.map(|it| it.name);
-        let misplaced = chosen.filter(|it| Some(it.written.as_str()) != own);
+        // The value is the index of a choice, and 0 is `default`, which moves no lock.
+        let chosen = self.parameters_of(config.lock).get(DEPLOYMENT).filter(|chosen| chosen.span.high > 0);
+        let actual = config.lock.profile().deployment.map(|deployment| deployment.name);
+        let is_misplaced = chosen.is_some_and(|chosen| Some(chosen.written.as_str()) != actual);
         let reason = match names_deployment(config.lock) {
             true => "its name already selects a deployment",
             false => "it is not modelled on that deployment",
         };
-        let misplaced = misplaced.map(|_| (DEPLOYMENT, reason));
+        let misplaced = is_misplaced.then_some((DEPLOYMENT, reason));
         config.unsupported().into_iter().chain(misplaced).collect()
     }
 
@@ -228,7 +248,8 @@ impl Scenario {
         let config = self.client_config(lock);
         let renews = config.renew_every().is_some();
         let has_interval = config.renew_every() == Some(config.settings.duration(&behaviour::RENEW_EVERY));
-        let overrides = [
+        // Each rule has a parameter, the condition under which overriding it is ineffective, and the reason.
+        let rules = [
             ("renewals", !renews, "the client does not renew"),
             ("lease", !behaviour::has_lease(lock), "the lock has no lease"),
             ("renewals", has_interval, "renew_every takes precedence"),
@@ -238,10 +259,13 @@ impl Scenario {
                 "the client polls at its own pace, so only jobs are delayed",
             ),
         ];
-        let overrides =
-            overrides.into_iter().filter(|(name, holds, _)| *holds && self.overridden().any(|it| it == name));
-        let all =
-            self.unsupported(&config).into_iter().chain(overrides.map(|(name, _, reason)| (name, reason)));
-        all.map(|(name, reason)| (self.parameters_of(lock).flag(name), reason)).collect()
+        let mut ineffective = self.unsupported(&config);
+        for (name, holds, reason) in rules {
+            if holds && self.overridden().any(|overridden| overridden == name) {
+                ineffective.push((name, reason));
+            }
+        }
+        let parameters = self.parameters_of(lock);
+        ineffective.into_iter().map(|(name, reason)| (parameters.flag(name), reason)).collect()
     }
 }

@@ -14,7 +14,7 @@ use crate::definition::scenario::{Row, Scenario};
 use crate::definition::storage::Storage;
 use crate::definition::unused::why_unused;
 
-/// The longest lease for which waiters send every poll.
+/// The longest lease for which waiters send every poll. Beyond it, simulating the idle polls would slow the runs.
 const POLLED_LEASE_MAX_NS: i64 = 60_000_000_000;
 
 /// A lock as a team uses it. Parameters that are not set have the defaults of the lock or library.
@@ -27,9 +27,11 @@ pub struct Design {
     pub(crate) storage: Option<Storage>,
     /// Whether the team has stated that the data is not on the lock's servers.
     pub(crate) is_separate: bool,
+    /// The longest acceptable outage, or `None` if the team accepts any.
     pub(crate) max_outage_ns: Option<u64>,
     /// Whether that limit leaves out the permanent loss of a lock's only server.
     pub(crate) accepts_server_loss: bool,
+    /// The path of the design file, if there is one.
     pub(crate) file: Option<String>,
 }
 
@@ -83,8 +85,8 @@ impl Design {
     /// Returns the system that holds the data, if the team has named it or the lock implies it.
     pub fn storage(&self) -> Option<Storage> {
         let lock = self.row.lock;
-        self.storage
-            .or(server_of(lock).filter(|_| lock.data != DataPlacement::Elsewhere || self.sets_data("shared")))
+        let is_on_lock_servers = lock.data != DataPlacement::Elsewhere || self.sets_data("shared");
+        self.storage.or(server_of(lock).filter(|_| is_on_lock_servers))
     }
 
     /// Returns `true` if the data is in the same kind of system as the lock, and may be on the same servers.
@@ -93,7 +95,7 @@ impl Design {
         !self.is_separate
             && !self.sets_data("separate")
             && lock.data == DataPlacement::Elsewhere
-            && self.storage().is_some_and(|it| Some(it) == server_of(lock))
+            && self.storage().is_some_and(|storage| Some(storage) == server_of(lock))
     }
 
     /// Returns `true` if the runs put the data on the lock's servers, although the lock does not need it there.
@@ -120,7 +122,8 @@ impl Design {
 
     /// Returns the outage above which a measurement is too close to the limit to count as within it, in nanoseconds.
     ///
-    /// The longest of a few runs is no bound. In 200 runs of a failover it was 3 % longer than in 20.
+    /// The longest of a few runs is no bound. In 200 runs of a failover it was 3 % longer than in 20. The margin is
+    /// a tenth of the limit.
     pub(crate) fn marginal_outage_ns(&self) -> Option<u64> {
         self.max_outage_ns.map(|max| max - max / 10)
     }
@@ -137,15 +140,16 @@ impl Design {
 
     /// Returns `true` if the team has set a parameter.
     pub fn sets(&self, name: &str) -> bool {
-        overrides(&self.scenario).any(|it| it.name == name)
+        overrides(&self.scenario).any(|given| given.name == name)
     }
 
     /// Returns the team's settings as `key=value`.
     pub fn settings(&self) -> Vec<String> {
-        overrides(&self.scenario).map(|it| self.parameters().flag(&it.name)).collect()
+        overrides(&self.scenario).map(|given| self.parameters().flag(&given.name)).collect()
     }
 
-    /// Returns the settings of the design's runs: the team's, the place of the data, and one that keeps a long lease from slowing them.
+    /// Returns the settings of the design's runs: the team's, the place of the data, and one that keeps a long lease
+    /// from slowing them.
     pub(crate) fn run_settings(&self) -> Vec<String> {
         let skip = self.skips_idling().then(|| "idling=skip".to_owned());
         let shared = (self.shares_servers() && !self.sets_data("shared")).then(|| "data=shared".to_owned());
@@ -163,15 +167,15 @@ impl Design {
         self.row.lock.granted_lease_ns(self.parameters().lease().high)
     }
 
-    /// Returns `true` if clients mark the lock with an owner value that two of them could share. Some libraries make one up
-    /// for each grant or session.
+    /// Returns `true` if clients mark the lock with an owner value that two of them could share. Some libraries
+    /// generate one for each grant or session.
     #[doc(hidden)]
     pub fn can_share_identity(&self) -> bool {
         let (lock, owner) = (self.row.lock, self.scenario.run_config(self.row, 0).request_policy().owner);
-        let is_made_up = matches!(owner, OwnerScope::Grant | OwnerScope::Session | OwnerScope::Call);
-        lock.family.settings.iter().any(|it| it.name == "owner_scope")
+        let is_generated = matches!(owner, OwnerScope::Grant | OwnerScope::Session | OwnerScope::Call);
+        lock.family.settings.iter().any(|setting| setting.name == "owner_scope")
             && self.scenario.why_ignored(lock, "owner_scope").is_none()
-            && !(is_made_up && catalogue::Library::of(lock).is_some())
+            && !(is_generated && catalogue::Library::of(lock).is_some())
     }
 
     /// Returns `true` if each process counts the team's schedule from its own start.
@@ -238,28 +242,31 @@ impl Design {
     }
 }
 
+/// Returns the overridden parameters, which in a design's scenario are the team's settings.
 pub(crate) fn overrides(scenario: &Scenario) -> impl Iterator<Item = &Parameter> {
-    scenario.parameters.iter().filter(|it| it.origin == Origin::Override)
+    scenario.parameters.iter().filter(|parameter| parameter.origin == Origin::Override)
 }
 
 /// Returns the storage system on which a lock runs, if it is one.
 pub fn server_of(lock: &LockInfo) -> Option<Storage> {
-    Storage::ALL.iter().copied().find(|it| lock.profile().storage == Some(it.name()))
+    Storage::ALL.iter().copied().find(|storage| lock.profile().storage == Some(storage.name()))
 }
 
 /// Returns a lock of the same kind that protects data in another system.
 pub(crate) fn with_external_data(lock: &LockInfo) -> Option<&'static LockInfo> {
     catalogue::built_in_locks()
-        .filter(|it| it.family == lock.family && it.data == DataPlacement::Elsewhere)
-        .find(|it| it.profile().lifetime == lock.profile().lifetime)
+        .filter(|other| other.family == lock.family && other.data == DataPlacement::Elsewhere)
+        .find(|other| other.profile().lifetime == lock.profile().lifetime)
 }
 
 /// Returns the same kind of lock behind a connection pooler, if this one belongs to a session and has none.
 pub fn behind_pooler(lock: &LockInfo) -> Option<&'static LockInfo> {
     let own = lock.profile();
     let is_exposed = own.lifetime == Lifetime::Connection && !own.has_pooler;
-    let is_pooled = |it: Profile| it.has_pooler && (it.storage, it.lifetime) == (own.storage, own.lifetime);
-    catalogue::built_in_locks().find(|it| is_exposed && is_pooled(it.profile()))
+    let is_pooled = |profile: Profile| {
+        profile.has_pooler && (profile.storage, profile.lifetime) == (own.storage, own.lifetime)
+    };
+    catalogue::built_in_locks().find(|other| is_exposed && is_pooled(other.profile()))
 }
 
 /// Returns why a setting has no effect on a lock, or `None` if it applies.
@@ -267,14 +274,18 @@ pub(crate) fn refusal(scenario: &Scenario, row: Row, setting: &Parameter) -> Opt
     if setting.name == "lease" && !has_lease(row.lock) {
         return Some("the lock has no lease".to_owned());
     }
-    if row.lock.family.settings.iter().any(|it| it.name == setting.name && is_addressable(it)) {
+    if row.lock.family.settings.iter().any(|own| own.name == setting.name && is_addressable(own)) {
         return None;
     }
-    let unsupported =
-        scenario.unsupported(&scenario.run_config(row, 0)).into_iter().find(|it| it.0 == setting.name);
+    let unsupported = scenario.unsupported(&scenario.run_config(row, 0));
+    let unsupported = unsupported.into_iter().find(|(name, _)| *name == setting.name);
     let known = setting.known()?;
-    let has_it = |name: &&str| catalogue::place(row.lock, name).is_some_and(|it| known.is_set_by(it.family));
-    let deployment = catalogue::deployments().into_iter().map(|it| it.name).find(has_it);
-    let hint = deployment.map(|it| format!("; it needs deployment={it}")).unwrap_or_default();
-    known.belongs_to().map(|it| it + &hint).or(unsupported.map(|(_, why)| why.to_owned()))
+    let Some(owners) = known.belongs_to() else { return unsupported.map(|(_, why)| why.to_owned()) };
+    // The setting is another family's, to which a deployment may move this lock.
+    let has_setting = |deployment: &&str| {
+        catalogue::place(row.lock, deployment).is_some_and(|placed| known.is_set_by(placed.family))
+    };
+    let deployment = catalogue::deployments().into_iter().map(|deployment| deployment.name).find(has_setting);
+    let hint = deployment.map(|name| format!("; it needs deployment={name}")).unwrap_or_default();
+    Some(owners + &hint)
 }

@@ -18,7 +18,7 @@ use crate::definition::scenario::{Row, Scenario};
 use crate::syntax::quantity::Span;
 
 /// The index of the parameters' random stream, chosen not to collide with a node's.
-const PARAMETERS: u32 = u32::MAX;
+const PARAMETER_STREAM: u32 = u32::MAX;
 
 impl Scenario {
     /// Builds the complete configuration of one row and seed.
@@ -30,6 +30,7 @@ impl Scenario {
         let mut config = RunConfig::new(seed, row.lock, row.workload, row.fence);
         config.clients = count("clients");
         config.jobs = count("jobs");
+        // A lock or library keeps its own renewal interval and timeout unless the scenario sets them.
         if parameters.is_given("renewals") {
             config.renewals = count("renewals");
         }
@@ -44,8 +45,9 @@ impl Scenario {
         config.give_up_after = duration(once("give_up_after"));
         config.tick_every = duration(once("tick_every"));
         config.lock_at_least = duration(once("lock_at_least"));
-        config.retry_writes = RETRIES[count("retry_writes") as usize].1;
-        config.restart = RESTARTS[count("restart") as usize].1;
+        (_, config.retry_writes, ..) = RETRIES[count("retry_writes") as usize];
+        (_, config.restart, ..) = RESTARTS[count("restart") as usize];
+        // These stay ranges, from which the simulation draws at each use.
         config.work = durations(parameters.work());
         config.retry = durations(parameters.retry());
         config.latency = durations(parameters.latency());
@@ -57,6 +59,7 @@ impl Scenario {
             let span = drawn.get(setting.name).map_or(written, |value| Span::exactly(*value));
             config.settings.set(setting, span.low, span.high);
         }
+        // The defaults of these two are minimums, which grow with the workload.
         if !parameters.is_given("limit") {
             config.scale_limit();
         }
@@ -71,13 +74,15 @@ impl Scenario {
     }
 }
 
+/// Draws each parameter that has one value for a whole run. `settings` are those of the run's lock family.
 fn drawn_parameters(parameters: &Parameters, settings: &[Setting], seed: u64) -> BTreeMap<String, i64> {
-    let mut stream = RngStream::new(seed, RngDomain::Workload, PARAMETERS);
+    let mut stream = RngStream::new(seed, RngDomain::Workload, PARAMETER_STREAM);
     let once = builtin().filter(|known| known.drawn == Drawn::OncePerRun);
     let spans = once.filter_map(|known| parameters.get(known.name));
-    let mut drawn: BTreeMap<_, _> = spans.map(|it| (it.name.clone(), draw(&mut stream, it.span))).collect();
+    let mut drawn: BTreeMap<_, _> =
+        spans.map(|parameter| (parameter.name.clone(), draw(&mut stream, parameter.span))).collect();
     // Custom settings come last and only for their own lock, so installing a lock changes no other run.
-    for setting in settings.iter().filter(|it| !it.varies) {
+    for setting in settings.iter().filter(|setting| !setting.varies) {
         let Some(span) = span_of(setting, parameters) else { continue };
         drawn.entry(setting.name.to_owned()).or_insert_with(|| draw(&mut stream, span));
     }

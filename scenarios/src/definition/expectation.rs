@@ -38,10 +38,10 @@ pub struct Selector {
 impl Selector {
     /// Returns `true` if the row is selected.
     pub fn matches(&self, lock: &LockInfo, fence: FenceMode, workload: &WorkloadInfo) -> bool {
-        let lock_fits = self.locks.is_empty() || self.locks.iter().any(|it| it.name == lock.name);
+        let lock_fits = self.locks.is_empty() || self.locks.iter().any(|listed| listed.name == lock.name);
         let fence_fits = self.fences.is_empty() || self.fences.contains(&fence);
         let workload_fits =
-            self.workloads.is_empty() || self.workloads.iter().any(|it| it.name == workload.name);
+            self.workloads.is_empty() || self.workloads.iter().any(|listed| listed.name == workload.name);
         lock_fits && fence_fits && workload_fits
     }
 }
@@ -80,7 +80,7 @@ impl Check {
         match self {
             Check::Count(_, comparison) => comparison.to_string(),
             Check::Blame(parties) if parties.is_empty() => "nobody".to_owned(),
-            Check::Blame(parties) => parties.iter().map(|it| it.name()).collect::<Vec<_>>().join(", "),
+            Check::Blame(parties) => parties.iter().map(|party| party.name()).collect::<Vec<_>>().join(", "),
             Check::Contract(contract) => contract.name().to_owned(),
         }
     }
@@ -119,7 +119,7 @@ macro_rules! names {
 
             /// Looks up a variant by name.
             pub fn named(name: &str) -> Option<$type> {
-                $type::ALL.iter().copied().find(|it| it.name() == name)
+                $type::ALL.iter().copied().find(|variant| variant.name() == name)
             }
         }
 
@@ -219,7 +219,7 @@ pub fn blame_holds(expected: &[Party], blamed: &[Party], findings: u64) -> bool 
     only_expected && (expected.is_empty() || findings == 0 || !blamed.is_empty())
 }
 
-/// A condition on a count.
+/// A condition on a count or a measure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Comparison {
     /// The operator.

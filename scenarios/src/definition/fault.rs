@@ -18,6 +18,7 @@ use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Trigger};
 
 use crate::syntax::quantity::{Kind, Span};
 
+/// A pause with the default cause.
 pub(crate) const PAUSE: FaultKind = FaultKind::Pause { cause: PauseCause::Gc };
 
 /// A fault as a scenario file describes it: its numbers are drawn for each run.
@@ -67,7 +68,7 @@ pub(crate) fn exactly(fault: &Fault) -> Template {
 
 /// Returns `true` if two time-triggered faults differ only in their time.
 pub fn is_again(fault: &Template, other: &Template) -> bool {
-    let is_timed = |it: &Template| matches!(it.when, Trigger::Time { .. });
+    let is_timed = |template: &Template| matches!(template.when, Trigger::Time { .. });
     let is_same = Template { when: other.when.clone(), ..fault.clone() } == *other;
     is_same && fault.when != other.when && is_timed(fault) && is_timed(other)
 }

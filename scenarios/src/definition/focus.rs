@@ -5,8 +5,8 @@ use fencepost_models::client::lock::LockInfo;
 
 use crate::definition::expectation::{Count, Party};
 
-/// The run whose story the default screen tells, and a further column of its table. Each `None` leaves the choice to the
-/// worst failure.
+/// The `focus_*` keys of a scenario file. They select the run that the default output narrates (the *story*), and
+/// add a column to its table. Each `None` leaves the choice to the worst failure.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Focus {
     /// The lock of the story.

@@ -1,4 +1,4 @@
-//! What a team saw in production.
+//! An incident that a team saw in production: the symptom that `review --symptom` diagnoses, and its timing.
 
 use std::str::FromStr;
 
@@ -8,7 +8,7 @@ use fencepost_models::workload::Pace;
 use crate::definition::design::Design;
 use crate::syntax::nearest::did_you_mean;
 
-/// What went wrong.
+/// The observed effect of an incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Symptom {
     /// One job was started twice, or two runs of a scheduled job overlapped.
@@ -36,7 +36,7 @@ pub enum SymptomKind {
     Loss,
 }
 
-/// Returns the time after a grant before which its lease cannot have expired.
+/// Returns the time after a grant before which its lease cannot have expired: 60 % of the lease.
 ///
 /// A session's lease runs from its last renewal, so a third of it, and a little for the delay, can have passed at the grant.
 pub(crate) fn earliest_expiry_ns(lease_ns: u64) -> u64 {
@@ -85,8 +85,8 @@ impl FromStr for Symptom {
 
     fn from_str(name: &str) -> Result<Symptom, String> {
         let names = Symptom::ALL.map(Symptom::name);
-        Symptom::ALL.into_iter().find(|it| it.name() == name).ok_or_else(|| {
-            let nearest = did_you_mean(name, names).map(|it| it + "\n").unwrap_or_default();
+        Symptom::ALL.into_iter().find(|symptom| symptom.name() == name).ok_or_else(|| {
+            let nearest = did_you_mean(name, names).map(|suggestion| suggestion + "\n").unwrap_or_default();
             format!("{nearest}the symptoms are {}", names.join(", "))
         })
     }

@@ -1,9 +1,12 @@
-//! A team's own program, and the way in which `fencepost audit --job` runs it.
+//! The settings of `fencepost audit --job`, which tests a team's own program by running two instances of it at once.
+//!
+//! Each [`Setting`] is both a flag and a key of a job file. Both go through [`Job::set`], so they accept the same
+//! values, and [`Job::values`] is its inverse.
 
 mod request;
 mod schedule;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::definition::address::AddressPattern;
@@ -15,7 +18,7 @@ pub use schedule::{Schedule, Switches};
 
 /// The value of `allow` that accepts an instance whose write is rejected, and which still reports success.
 const SKIPPED_WORK: &str = "skipped-work";
-/// The same for instances that do one piece of work twice, with the result of doing it once.
+/// The value of `allow` that accepts instances which do one piece of work twice, with the result of doing it once.
 const REPEATED_WORK: &str = "repeated-work";
 
 /// The most experiments that can run at once.
@@ -171,7 +174,7 @@ impl Setting {
 
     /// Returns the flag, with its dashes.
     pub fn flag(self) -> String {
-        let key = Setting::KEYS.iter().find(|it| it.0 == self).map_or("", |it| it.1);
+        let key = Setting::KEYS.iter().find(|(setting, _)| *setting == self).map_or("", |(_, key)| key);
         format!("--{}", key.replace('_', "-"))
     }
 
@@ -227,17 +230,21 @@ impl Job {
                 self.headers.push(text)
             }
             Setting::Header => return Err("this is not a header\nfor example: X-Tenant: 1".to_owned()),
-            // It is started in any case.
+            // Redis is started in any case.
             Setting::Server if value == Storage::Redis.name() => {}
             Setting::Server => {
-                let storage =
-                    value.parse().ok().filter(|it| matches!(it, Storage::Postgres | Storage::Mysql));
+                let storage = value
+                    .parse()
+                    .ok()
+                    .filter(|storage| matches!(storage, Storage::Postgres | Storage::Mysql));
                 self.database =
                     storage.ok_or("a job's database is postgres or mysql\nRedis is always started")?;
             }
             Setting::Schema => self.schemas.push(text),
             Setting::Setup => self.setup = Some(text),
-            Setting::Http if value.chars().all(|it| it.is_ascii_alphanumeric() || it == '_') => {
+            Setting::Http
+                if value.chars().all(|character| character.is_ascii_alphanumeric() || character == '_') =>
+            {
                 self.endpoints.push(text);
             }
             Setting::Http => {
@@ -277,9 +284,11 @@ impl Job {
     /// Returns the values of a setting as [`Job::set`] reads them, or none for its default.
     pub fn values(&self, setting: Setting) -> Vec<String> {
         let default = Job::default();
-        let names = |all: &[Condition]| Vec::from_iter(all.iter().map(|it| it.name().to_owned()));
-        let changed =
-            |it: Duration, usual| Vec::from_iter((it != usual).then(|| written_duration(nanos(it))));
+        let names =
+            |all: &[Condition]| Vec::from_iter(all.iter().map(|condition| condition.name().to_owned()));
+        let unless_default = |time: Duration, default: Duration| {
+            Vec::from_iter((time != default).then(|| written_duration(nanos(time))))
+        };
         match setting {
             Setting::Job => vec![self.command.clone()],
             Setting::Request => self.request.iter().map(Trigger::to_string).collect(),
@@ -304,9 +313,9 @@ impl Job {
                 names(&self.allowed).into_iter().chain(skipped).chain(repeated).collect()
             }
             Setting::Require => names(&self.required),
-            Setting::Timeout => changed(self.timeout, default.timeout),
-            Setting::MaxWait => changed(self.max_wait, default.max_wait),
-            Setting::Budget => changed(self.budget.unwrap_or_default(), Duration::ZERO),
+            Setting::Timeout => unless_default(self.timeout, default.timeout),
+            Setting::MaxWait => unless_default(self.max_wait, default.max_wait),
+            Setting::Budget => unless_default(self.budget.unwrap_or_default(), Duration::ZERO),
             Setting::Parallel => self.parallel.iter().map(usize::to_string).collect(),
             Setting::Isolate => Vec::from_iter(self.is_isolated.then(|| true.to_string())),
             Setting::AllowAddress => self.allowed_addresses.iter().map(AddressPattern::to_string).collect(),
@@ -315,14 +324,18 @@ impl Job {
 
     /// Returns the directory in which the commands run.
     pub fn directory(&self) -> PathBuf {
-        let parent = self.file.as_deref().and_then(|it| it.parent()).filter(|it| !it.as_os_str().is_empty());
+        let parent =
+            self.file.as_deref().and_then(Path::parent).filter(|parent| !parent.as_os_str().is_empty());
         parent.map_or_else(|| PathBuf::from("."), PathBuf::from)
     }
 
     /// Returns the paths of the SQL files.
     pub fn schema_paths(&self) -> Vec<PathBuf> {
-        let parent = self.file.as_deref().and_then(|it| it.parent());
-        self.schemas.iter().map(|it| parent.map_or_else(|| it.into(), |parent| parent.join(it))).collect()
+        let parent = self.file.as_deref().and_then(Path::parent);
+        self.schemas
+            .iter()
+            .map(|schema| parent.map_or_else(|| schema.into(), |parent| parent.join(schema)))
+            .collect()
     }
 
     /// Returns `true` if a failure under this condition fails the audit.
@@ -341,10 +354,11 @@ impl Job {
     }
 }
 
+/// Parses one positive duration. A number without a unit is in seconds.
 fn duration(text: &str) -> Result<Duration, String> {
-    let is_bare = text.ends_with(|it: char| it.is_ascii_digit());
+    let is_bare = text.ends_with(|last: char| last.is_ascii_digit());
     let span = quantity::parse(Kind::Duration, &format!("{text}{}", if is_bare { "s" } else { "" })).ok();
-    let ns = span.filter(|it| it.is_single() && it.low > 0).map(|it| it.low.unsigned_abs());
+    let ns = span.filter(|span| span.is_single() && span.low > 0).map(|span| span.low.unsigned_abs());
     ns.map(Duration::from_nanos).ok_or_else(|| "this is not a positive duration\nfor example: 30s".to_owned())
 }
 
@@ -402,11 +416,14 @@ impl Condition {
         matches!(self, Self::Kill | Self::LostResponse | Self::Errors)
     }
 
-    fn among(name: &str, is_caution: bool, others: &[&'static str]) -> Result<Condition, String> {
-        let all = || Condition::ALL.into_iter().filter(|it| it.is_caution() == is_caution);
-        all().find(|it| it.name() == name.trim()).ok_or_else(|| {
-            let names = Vec::from_iter(all().map(Condition::name).chain(others.iter().copied()));
-            let nearest = did_you_mean(name, names.iter().copied()).map(|it| format!(": {it}"));
+    /// Looks up a condition among the cautions if `is_caution`, and among the others if not. The error also lists
+    /// `other_values`, which the setting accepts besides conditions.
+    fn among(name: &str, is_caution: bool, other_values: &[&'static str]) -> Result<Condition, String> {
+        let all = || Condition::ALL.into_iter().filter(|condition| condition.is_caution() == is_caution);
+        all().find(|condition| condition.name() == name.trim()).ok_or_else(|| {
+            let names = Vec::from_iter(all().map(Condition::name).chain(other_values.iter().copied()));
+            let nearest =
+                did_you_mean(name, names.iter().copied()).map(|suggestion| format!(": {suggestion}"));
             format!(
                 "that is not one of its values{}\navailable: {}",
                 nearest.unwrap_or_default(),

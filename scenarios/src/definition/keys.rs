@@ -159,6 +159,7 @@ pub enum Names {
     Contracts,
 }
 
+/// Defines a key, in a form that is short enough for the tables.
 pub(crate) const fn key(
     name: &'static str,
     value: Value,

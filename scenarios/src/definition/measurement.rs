@@ -81,8 +81,10 @@ impl AdapterError {
 /// Such a history can be read without its `run.json`, so it is recognised by the name that every release has given its
 /// lock: `fencepost-TIME-PROCESS-NUMBER`.
 pub fn is_measured(header: &Header) -> bool {
-    let numbers = header.locks.first().and_then(|lock| lock.name.strip_prefix("fencepost-"));
-    numbers.is_some_and(|it| it.split('-').map(|it| u64::from_str_radix(it, 16).is_ok()).eq([true; 3]))
+    let Some(lock) = header.locks.first() else { return false };
+    let Some(numbers) = lock.name.strip_prefix("fencepost-") else { return false };
+    let is_hexadecimal = |number: &str| u64::from_str_radix(number, 16).is_ok();
+    numbers.split('-').count() == 3 && numbers.split('-').all(is_hexadecimal)
 }
 
 /// The measured and the simulated rate of one anomaly in one row.
@@ -122,7 +124,8 @@ pub struct Rate {
 impl Measurement {
     /// Returns a recorded run, or `None` if it did not finish.
     pub fn run(&self, row: Row, seed: u64) -> Option<&RunOutput> {
-        self.runs.iter().find(|it| (it.0, it.1) == (row, seed)).map(|it| &it.2)
+        let found = self.runs.iter().find(|(run_row, run_seed, _)| (*run_row, *run_seed) == (row, seed));
+        found.map(|(_, _, output)| output)
     }
 }
 

@@ -1,4 +1,7 @@
-//! The schedules near that of a failure which is marked as fixed.
+//! Varies the fault schedule of a failure that a file marks with `fixed = true`.
+//!
+//! Any change of timing, such as a longer lease or a shorter job, can make one schedule miss the failure without
+//! repairing it. So the fix must also survive nearby schedules, in which the faults are moved, longer or shorter.
 //!
 //! Two ranges of seeds stand for the varied schedules, so that `replay --seed` and saved runs reproduce them.
 
@@ -26,30 +29,42 @@ pub(super) fn vary(config: &mut RunConfig) {
     if !is_stretched && !SHIFTED.contains(&config.seed) {
         return;
     }
+    // Stream 0 draws the file's own schedule.
     let stream = &mut RngStream::new(config.seed, RngDomain::Faults, 1);
     let [job_ns, lease_ns, timer_ns] =
-        [*config.work.end(), config.lease, longest_timer(config)].map(|it| it.as_nanos() as i64);
+        [*config.work.end(), config.lease, longest_timer(config)].map(|time| time.as_nanos() as i64);
     // Faults that must coincide move together, and each may then move by itself.
     let common_ns = offset_ns(stream, job_ns);
     for fault in &mut config.faults {
-        if !is_stretched || stream.between_signed(0, 1) == 0 {
+        if !is_stretched || one_in(2, stream) {
             shift(&mut fault.when, common_ns, job_ns, stream);
         }
         if is_stretched {
-            let most_ns =
-                if stream.between_signed(0, 1) == 0 { lease_ns } else { lease_ns.saturating_add(timer_ns) };
-            stretch(fault, stream.between_signed(0, most_ns.saturating_mul(2)));
-        } else if stream.between_signed(0, 3) == 0 {
+            // A fault must be able to outlast the lease, and any timer that delays the takeover further.
+            let takeover_ns = if one_in(2, stream) { lease_ns } else { lease_ns.saturating_add(timer_ns) };
+            stretch(fault, stream.between_signed(0, takeover_ns.saturating_mul(2)));
+        } else if one_in(4, stream) {
             compress(fault, stream.between_signed(2, 20));
         }
     }
 }
 
+/// Returns `true` with a probability of 1 / `cases`.
+fn one_in(cases: i64, stream: &mut RngStream) -> bool {
+    stream.between_signed(0, cases - 1) == 0
+}
+
 /// Returns the longest wait beside the lease that can postpone a takeover: a waiter's delay, or a timer that the file sets.
 fn longest_timer(config: &RunConfig) -> Duration {
-    let timers = config.lock.family.settings.iter().filter(|it| it.kind == SettingKind::Duration);
-    let values = timers.map(|it| (config.settings.duration(it), Settings::default().duration(it)));
-    values.filter(|(own, default)| own != default).map(|it| it.0).fold(*config.retry.end(), Duration::max)
+    let timers = config.lock.family.settings.iter().filter(|timer| timer.kind == SettingKind::Duration);
+    let mut longest = *config.retry.end();
+    for timer in timers {
+        let duration = config.settings.duration(timer);
+        if duration != Settings::default().duration(timer) {
+            longest = longest.max(duration);
+        }
+    }
+    longest
 }
 
 /// Divides the delay and the duration of a fault, which then also fits into a job that has become shorter.
@@ -58,7 +73,7 @@ fn compress(fault: &mut Fault, divisor: i64) {
         Trigger::Time { ns } | Trigger::Event { after_ns: ns, .. } => *ns /= divisor,
         Trigger::Point { .. } => {}
     }
-    fault.lasts_ns = fault.lasts_ns.map(|it| it / divisor);
+    fault.lasts_ns = fault.lasts_ns.map(|lasts_ns| lasts_ns / divisor);
 }
 
 /// Draws an offset of up to `most_ns` in either direction. Each of four orders of magnitude is equally likely.
@@ -67,13 +82,15 @@ fn offset_ns(stream: &mut RngStream, most_ns: i64) -> i64 {
     stream.between_signed(-most_ns, most_ns)
 }
 
+/// Moves a trigger. Its time moves by `common_ns` and, in half of the cases, by up to `most_ns` more. Its occurrence
+/// moves by up to [`OCCURRENCES_MAX`].
 fn shift(trigger: &mut Trigger, common_ns: i64, most_ns: i64, stream: &mut RngStream) {
     let (time_ns, count) = match trigger {
         Trigger::Time { ns } => (Some(ns), None),
         Trigger::Point { passing, .. } => (None, Some(passing)),
         // Without a delay, the fault is aimed at the event itself.
         Trigger::Event { occurrence, after_ns, .. } => {
-            (Some(after_ns).filter(|it| **it != 0), Some(occurrence))
+            (Some(after_ns).filter(|delay_ns| **delay_ns != 0), Some(occurrence))
         }
     };
     if let Some(time_ns) = time_ns {
@@ -86,9 +103,10 @@ fn shift(trigger: &mut Trigger, common_ns: i64, most_ns: i64, stream: &mut RngSt
     }
 }
 
+/// Adds `more_ns` to the duration of a fault, and to the size of a clock step in its own direction.
 fn stretch(fault: &mut Fault, more_ns: i64) {
     if let FaultKind::ClockStep { by_ns } = &mut fault.what {
         *by_ns += by_ns.signum() * more_ns;
     }
-    fault.lasts_ns = fault.lasts_ns.map(|it| it.saturating_add(more_ns));
+    fault.lasts_ns = fault.lasts_ns.map(|lasts_ns| lasts_ns.saturating_add(more_ns));
 }

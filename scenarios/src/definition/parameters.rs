@@ -27,6 +27,7 @@ pub struct Parameter {
 }
 
 impl Parameter {
+    /// Creates a predefined parameter with its general default.
     fn default_of(known: &KnownParameter) -> Parameter {
         let span = crate::syntax::quantity::parse(known.kind, known.default);
         Parameter {
@@ -74,7 +75,8 @@ pub(crate) fn scales(name: &str) -> bool {
 /// Returns `true` if a lock or library replaces the general default of a parameter.
 pub(crate) fn has_own_default(lock: &LockInfo, name: &str) -> bool {
     (name == "renewals" && behaviour::own_renewal_interval(lock).is_some())
-        || Library::of(lock).is_some_and(|library| library.defaults.iter().any(|(it, _)| *it == name))
+        || Library::of(lock)
+            .is_some_and(|library| library.defaults.iter().any(|(own_name, _)| *own_name == name))
 }
 
 /// The source of a parameter's value.
@@ -102,9 +104,9 @@ pub struct Parameters {
 impl Parameters {
     /// Returns `true` if `lock` has an idle timeout at its default. That is off or hours long, so no fault is sized for it.
     pub fn has_default_idle_timeout(&self, lock: &LockInfo) -> bool {
-        lock.profile()
-            .idle_setting
-            .is_some_and(|idle| self.get(idle.name).is_some_and(|it| it.span.high == idle.default.1))
+        let Some(setting) = lock.profile().idle_setting else { return false };
+        let (_, default_high) = setting.default;
+        self.get(setting.name).is_some_and(|parameter| parameter.span.high == default_high)
     }
 
     /// Adds the default of every parameter that `entries` omits.
@@ -115,7 +117,8 @@ impl Parameters {
                 continue;
             }
             let applies = known.family.is_none() || locks.iter().any(|lock| known.is_set_by(lock.family));
-            if applies { &mut entries } else { &mut unlisted }.push(Parameter::default_of(known));
+            let list = if applies { &mut entries } else { &mut unlisted };
+            list.push(Parameter::default_of(known));
         }
         Parameters { entries, unlisted }
     }
@@ -123,7 +126,7 @@ impl Parameters {
     /// Returns a copy in which a library's defaults replace the general ones.
     pub(crate) fn for_library(&self, library: &'static Library) -> Parameters {
         let mut parameters = Parameters::completed(self.entries.clone(), &[&library.lock]);
-        for entry in parameters.entries.iter_mut().filter(|it| it.origin == Origin::Default) {
+        for entry in parameters.entries.iter_mut().filter(|entry| entry.origin == Origin::Default) {
             if let Some((_, span)) = library_defaults(library).find(|(name, _)| *name == entry.name) {
                 (entry.span, entry.written) = (span, span.written(entry.kind));
             }
@@ -133,12 +136,12 @@ impl Parameters {
 
     /// Returns `true` if the file or the command line sets a parameter.
     pub(crate) fn is_given(&self, name: &str) -> bool {
-        self.get(name).is_some_and(|it| it.origin != Origin::Default)
+        self.get(name).is_some_and(|parameter| parameter.origin != Origin::Default)
     }
 
     /// Formats a parameter as `key=value`.
     pub(crate) fn flag(&self, name: &str) -> String {
-        format!("{name}={}", self.get(name).map_or("", |it| &it.written))
+        format!("{name}={}", self.get(name).map_or("", |parameter| &parameter.written))
     }
 
     /// Looks up a predefined or custom parameter.
@@ -163,16 +166,18 @@ impl Parameters {
 
     /// Replaces a parameter as the command line does. One that had its default now follows the other given ones.
     pub(crate) fn override_with(&mut self, parameter: &Parameter) {
-        let given = self.entries.iter().take_while(|it| it.origin != Origin::Default);
-        let position = given.take_while(|it| it.name != parameter.name).count();
-        self.entries.retain(|it| it.name != parameter.name);
-        self.unlisted.retain(|it| it.name != parameter.name);
+        let given = self.entries.iter().take_while(|given| given.origin != Origin::Default);
+        let position = given.take_while(|entry| entry.name != parameter.name).count();
+        self.entries.retain(|entry| entry.name != parameter.name);
+        self.unlisted.retain(|entry| entry.name != parameter.name);
         self.entries.insert(position, Parameter { origin: Origin::Override, ..parameter.clone() });
     }
 
     /// Gives a predefined parameter its general default.
     pub(crate) fn reset(&mut self, name: &str) {
-        if let Some((entry, known)) = self.entries.iter_mut().find(|it| it.name == name).zip(known(name)) {
+        if let Some(entry) = self.entries.iter_mut().find(|entry| entry.name == name)
+            && let Some(known) = known(name)
+        {
             *entry = Parameter::default_of(known);
         }
     }
@@ -180,11 +185,12 @@ impl Parameters {
     /// Returns `true` if all values are equal, ignoring notation and order.
     pub fn same_values(&self, other: &Parameters) -> bool {
         let covers = |some: &Parameters, all: &Parameters| {
-            some.iter().all(|one| all.get(&one.name).is_some_and(|it| it.span == one.span))
+            some.iter().all(|own| all.get(&own.name).is_some_and(|other| other.span == own.span))
         };
         covers(self, other) && covers(other, self)
     }
 
+    /// Returns the range of a parameter that every scenario has.
     fn of(&self, name: &'static str) -> Span {
         self.get(name).expect("every known parameter has a value").span
     }

@@ -8,6 +8,7 @@ pub(crate) fn counts_failures(count: Count) -> bool {
     !matches!(count, Count::StaleRejected | Count::Conflicts | Count::JobsFinished | Count::AcquireAttempts)
 }
 
+/// Returns `true` if a check fails for a run in which nothing goes wrong.
 fn expects_failure(check: &Check) -> bool {
     match check {
         Check::Count(count, comparison) => counts_failures(*count) && !comparison.holds(0),
@@ -31,38 +32,40 @@ fn ruled_out(comparison: Comparison) -> Comparison {
 /// The failure that an expectation with `fixed = true` rules out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Fixed {
-    /// The assertions that the failure would break.
+    /// The assertions on counts and on the contract that the failure would break.
     pub checks: Vec<Check>,
+    /// The assertions on availability that it would break.
     pub bounds: Bounds,
     /// The parties that were blamed for it. It is empty if the file names none.
     pub culprits: Vec<Party>,
 }
 
 impl Fixed {
-    /// Describes the failure that these assertions expect.
+    /// Describes the failure that these assertions expect. Returns `None` if they expect none.
     pub(crate) fn of(checks: &[Check], bounds: &Bounds) -> Option<Fixed> {
-        let blame =
-            checks.iter().find_map(|it| if let Check::Blame(parties) = it { Some(parties) } else { None });
+        let blame = checks
+            .iter()
+            .find_map(|check| if let Check::Blame(parties) = check { Some(parties) } else { None });
         let mut culprits = blame.cloned().unwrap_or_default();
         // Beside a defect, the holder is named for harmless overlaps. A late holder also defeats the repaired lock.
         if culprits.len() > 1 {
-            culprits.retain(|it| *it != Party::Holder);
+            culprits.retain(|party| *party != Party::Holder);
         }
-        let checks = checks.iter().filter(|it| expects_failure(it)).cloned().collect();
-        let (checks, bounds) =
-            fixed(checks, bounds.iter().filter(|(_, it)| !it.holds(0)).copied().collect())?;
+        let checks = checks.iter().filter(|check| expects_failure(check)).cloned().collect();
+        let bounds = bounds.iter().filter(|(_, comparison)| !comparison.holds(0)).copied().collect();
+        let (checks, bounds) = fixed(checks, bounds)?;
         Some(Fixed { checks, bounds, culprits })
     }
 }
 
 /// Returns the assertions of an expectation with `fixed = true`, or `None` if it expects no failure.
 pub(crate) fn fixed(checks: Vec<Check>, bounds: Bounds) -> Option<(Vec<Check>, Bounds)> {
-    if !checks.iter().any(expects_failure) && bounds.iter().all(|(_, it)| it.holds(0)) {
+    if !checks.iter().any(expects_failure) && bounds.iter().all(|(_, comparison)| comparison.holds(0)) {
         return None;
     }
-    let expects_anomaly = checks
-        .iter()
-        .any(|it| matches!(it, Check::Count(..)) && it.property() == Property::Safety && expects_failure(it));
+    let expects_anomaly = checks.iter().any(|check| {
+        matches!(check, Check::Count(..)) && check.property() == Property::Safety && expects_failure(check)
+    });
     let checks = checks.into_iter().filter_map(|check| match check {
         Check::Count(count, comparison) if counts_failures(count) => {
             Some(Check::Count(count, ruled_out(comparison)))
@@ -74,32 +77,39 @@ pub(crate) fn fixed(checks: Vec<Check>, bounds: Bounds) -> Option<(Vec<Check>, B
         // The blame was for the failure. A correct lock may still have harmless overlaps, blamed on the holder.
         Check::Blame(_) => None,
     });
-    Some((checks.collect(), bounds.into_iter().map(|(measure, it)| (measure, ruled_out(it))).collect()))
+    Some((
+        checks.collect(),
+        bounds.into_iter().map(|(measure, comparison)| (measure, ruled_out(comparison))).collect(),
+    ))
 }
 
 impl Scenario {
     /// Returns the failures of a row that the file marks as fixed.
     pub(crate) fn fixed_failures(&self, row: Row) -> impl Iterator<Item = &Fixed> {
         let all = self.expectations.iter().zip(&self.fixed);
-        all.filter(move |(it, _)| self.selects(it, row)).flat_map(|it| it.1)
+        all.filter(move |(expectation, _)| self.selects(expectation, row)).flat_map(|(_, failure)| failure)
     }
 
     /// Returns the failures that the file expects of a row, such as `lost_debits >0`.
     pub fn expected_failures(&self, row: Row) -> Vec<String> {
-        let checks = self.expectations_of(row).flat_map(|it| &it.checks).filter(|it| expects_failure(it));
-        let bounds = self.bounds_of(row).filter(|(_, it)| !it.holds(0));
-        let checks = checks.map(|it| format!("{} {}", it.key(), it.expected()));
-        checks.chain(bounds.map(|(measure, it)| format!("{measure} {it}"))).collect()
+        let checks = self.expectations_of(row).flat_map(|expectation| &expectation.checks);
+        let checks = checks.filter(|check| expects_failure(check));
+        let bounds = self.bounds_of(row).filter(|(_, comparison)| !comparison.holds(0));
+        let checks = checks.map(|check| format!("{} {}", check.key(), check.expected()));
+        checks.chain(bounds.map(|(measure, comparison)| format!("{measure} {comparison}"))).collect()
     }
 
     /// Returns `true` if the file expects a failure and puts an upper limit on none, as a saved finding does.
     pub fn expects_only_failures(&self) -> bool {
-        let checks = || self.expectations.iter().flat_map(|it| &it.checks);
-        let bounds = || self.bounds.iter().flatten().map(|(_, it)| it);
-        let is_limit = |check: &Check| matches!(check, Check::Count(count, it) if counts_failures(*count) && it.holds(0));
+        let checks = || self.expectations.iter().flat_map(|expectation| &expectation.checks);
+        let bounds = || self.bounds.iter().flatten().map(|(_, comparison)| comparison);
+        let is_limit = |check: &Check| match check {
+            Check::Count(count, comparison) => counts_failures(*count) && comparison.holds(0),
+            _ => false,
+        };
         (checks().any(expects_failure) || bounds().next().is_some())
             && !checks().any(is_limit)
-            && !bounds().any(|it| it.holds(0))
+            && !bounds().any(|comparison| comparison.holds(0))
     }
 }
 
@@ -124,10 +134,11 @@ mod tests {
             ("stuck_ms = '>500'; jobs_finished = '>0'", "stuck_ms = '<=500'; jobs_finished = '>0'"),
             ("outage_max_ms = '>=9'; stuck_runs = '<2'", "outage_max_ms = '<=8'; stuck_runs = '<2'"),
         ] {
-            let [open, closed] = [false, true].map(|it| parse(&format!("{found}; fixed = {it}")).unwrap());
-            let said = |it: &Scenario| (it.expectations.clone(), it.bounds.clone());
-            assert_eq!(said(&open), said(&parse(found).unwrap()), "{found}");
-            assert_eq!(said(&closed), said(&parse(meant).unwrap()), "{found}");
+            let [open, closed] =
+                [false, true].map(|is_fixed| parse(&format!("{found}; fixed = {is_fixed}")).unwrap());
+            let assertions = |scenario: &Scenario| (scenario.expectations.clone(), scenario.bounds.clone());
+            assert_eq!(assertions(&open), assertions(&parse(found).unwrap()), "{found}");
+            assert_eq!(assertions(&closed), assertions(&parse(meant).unwrap()), "{found}");
             assert!(!closed.expects_only_failures(), "{found}");
         }
     }

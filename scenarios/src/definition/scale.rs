@@ -1,10 +1,10 @@
-//! Derives a scenario with another time scale.
+//! Derives a scenario with another time scale, as runs on real servers need, and scales the durations of a fault.
 
 use fencepost_models::client::lock::LockInfo;
 use fencepost_sim::fault::{Fault, Trigger};
 
 use crate::definition::fault::{Number, Template, kinds};
-use crate::definition::keys::Value;
+use crate::definition::keys::{Key, Value};
 use crate::definition::parameters::{Origin, Parameter, Parameters};
 use crate::definition::scenario::Scenario;
 use crate::syntax::quantity::{Kind, Span};
@@ -57,14 +57,15 @@ impl Scenario {
 
 /// Yields, for each number of a fault in the order of [`Fault::map`], whether it is a duration.
 fn durations<N>(fault: &Fault<N>) -> impl Iterator<Item = bool> + use<N> {
-    let of_kind = kinds::of(&fault.what).numbers().into_iter();
-    let of_kind =
-        of_kind.map(|key| matches!(key.value, Value::Number(bound) if bound.kind == Kind::Duration));
+    let is_duration = |key: Key| matches!(key.value, Value::Number(bound) if bound.kind == Kind::Duration);
+    let of_kind = kinds::of(&fault.what).numbers().into_iter().map(is_duration);
+    // A point has an occurrence, and an event has an occurrence and a delay.
     let of_trigger: &[bool] = match fault.when {
         Trigger::Time { .. } => &[true],
         Trigger::Point { .. } => &[false],
         Trigger::Event { .. } => &[false, true],
     };
+    // The last number is the fault's own duration, if it has one.
     of_kind.chain(of_trigger.iter().copied()).chain([true])
 }
 
@@ -74,6 +75,7 @@ pub(crate) fn with_durations(fault: &Fault, scale: impl Fn(i64) -> i64) -> Fault
     fault.map(|&number| if is_duration.next() == Some(true) { scale(number) } else { number })
 }
 
+/// Scales the literal durations of a fault. A reference takes the range that its parameter has in `parameters`.
 fn scaled(fault: &Template, parameters: &Parameters, scale: impl Fn(Span) -> Span) -> Template {
     let mut is_duration = durations(fault);
     fault.map(|number| {

@@ -1,4 +1,8 @@
 //! A scenario: locks and workloads, faults, and what is expected of them.
+//!
+//! Its results form a table, with a [`Row`] for each combination of lock, workload and fence. A *setup* gives some
+//! locks other parameters or faults, so code that has a lock uses `parameters_of` and `faults_of`, not the fields.
+//! The parameter `deployment` *places* a lock on other servers, which turns `redisson` into `redisson@cluster`.
 
 use std::sync::{Arc, OnceLock};
 
@@ -64,7 +68,9 @@ pub struct Scenario {
     pub(crate) setups: Vec<Setup>,
     /// The parameters of each library in catalogue order, computed on first use.
     pub(crate) library_parameters: OnceLock<Vec<OnceLock<Parameters>>>,
+    /// The file's reasons why some locks show no anomaly.
     pub(crate) explanations: Vec<(&'static LockInfo, Explanation)>,
+    /// The locks that are judged even if no fault fires.
     pub(crate) controls: Vec<&'static LockInfo>,
     /// The expectations, in file order.
     pub expectations: Vec<Expectation>,
@@ -86,10 +92,11 @@ pub struct Scenario {
     pub(crate) original_setups: Vec<Setup>,
     /// The last value of each overridden parameter, in the order of their first overrides.
     pub(crate) overrides: Vec<Parameter>,
+    /// The record of runs on real servers, or `None` if the scenario is simulated.
     pub(crate) measurement: Option<Arc<Measurement>>,
     /// Whether this is the point of a sweep at which a fault has shrunk to nothing, for comparison with the other points.
     pub(crate) is_baseline: bool,
-    /// What the story and the table are about.
+    /// The run to narrate, and the column to add to the table.
     pub(crate) focus: Focus,
 }
 
@@ -111,7 +118,7 @@ impl Seeds {
     /// Returns the number of seeds for a lock. An unlisted library gets that of its base lock, and a client on
     /// another deployment that of the deployment.
     pub fn of(&self, lock: &LockInfo) -> u64 {
-        let listed = |lock: &LockInfo| self.per_lock.iter().find(|(it, _)| it.name == lock.name);
+        let listed = |lock: &LockInfo| self.per_lock.iter().find(|(listed, _)| listed.name == lock.name);
         stand_ins(lock).into_iter().find_map(listed).map_or(self.default, |(_, seeds)| *seeds)
     }
 }
@@ -186,41 +193,48 @@ impl Scenario {
         template::filled(&self.description, &self.parameters)
     }
 
-    /// Returns what the story and the table are about.
+    /// Returns the file's choice of the run to narrate, and of the column to add to the table.
     #[doc(hidden)]
     pub fn focus(&self) -> Focus {
         self.focus
     }
 
+    /// Returns the setup that names a lock, one of its [`stand_ins`], or a lock that the deployment turns into it.
     pub(crate) fn setup_of(&self, lock: &LockInfo) -> Option<&Setup> {
-        let own = |lock: &LockInfo| {
-            self.setups.iter().find(|setup| setup.locks.iter().any(|it| it.name == lock.name))
+        let setup_naming = |lock: &LockInfo| {
+            self.setups.iter().find(|setup| setup.locks.iter().any(|listed| listed.name == lock.name))
         };
-        stand_ins(lock).into_iter().find_map(own).or_else(|| self.moved_to(lock).find_map(own))
+        stand_ins(lock)
+            .into_iter()
+            .find_map(setup_naming)
+            .or_else(|| self.moved_to(lock).find_map(setup_naming))
     }
 
     /// Returns the name of the chosen deployment, or `None` if each lock keeps its own.
     pub(crate) fn deployment(&self) -> Option<&str> {
-        let chosen = self.parameters.get(DEPLOYMENT).filter(|it| it.span.high > 0);
-        chosen.map(|it| it.written.as_str())
+        // The value is the index of a choice, and 0 is `default`.
+        let chosen = self.parameters.get(DEPLOYMENT).filter(|chosen| chosen.span.high > 0);
+        chosen.map(|chosen| chosen.written.as_str())
     }
 
     /// Returns a lock on the chosen deployment. It stays unchanged if it is not modelled there, or if its name already
     /// selects a deployment.
     pub fn placed(&self, lock: &'static LockInfo) -> &'static LockInfo {
-        let chosen = self.deployment().filter(|_| !names_deployment(lock));
-        chosen.and_then(|it| catalogue::place(lock, it)).unwrap_or(lock)
+        match self.deployment() {
+            Some(deployment) if !names_deployment(lock) => catalogue::place(lock, deployment).unwrap_or(lock),
+            _ => lock,
+        }
     }
 
     /// Returns the file's locks on the chosen deployment.
     pub fn placed_locks(&self) -> Vec<&'static LockInfo> {
-        distinct(self.locks.iter().map(|it| self.placed(it)))
+        distinct(self.locks.iter().map(|listed| self.placed(listed)))
     }
 
     /// Returns the file's locks that the chosen deployment turns into `lock`. What the file says of them applies to it.
     fn moved_to<'a>(&'a self, lock: &'a LockInfo) -> impl Iterator<Item = &'static LockInfo> + 'a {
-        let listed = self.deployment().into_iter().flat_map(|_| &self.locks).copied();
-        listed.filter(move |it| *it != lock && self.placed(it) == lock)
+        let candidates = if self.deployment().is_some() { &self.locks[..] } else { &[] };
+        candidates.iter().copied().filter(move |listed| *listed != lock && self.placed(listed) == lock)
     }
 
     /// Returns `true` if an expectation applies to a row.
@@ -233,17 +247,18 @@ impl Scenario {
     pub fn parameters_of(&self, lock: &LockInfo) -> &Parameters {
         let written =
             |lock: &LockInfo| self.setup_of(lock).map_or(&self.parameters, |setup| &setup.parameters);
-        let found = catalogue::placed_libraries().enumerate().find(|(_, it)| it.lock == *lock);
+        let found = catalogue::placed_libraries().enumerate().find(|(_, library)| library.lock == *lock);
         let Some((index, library)) = found else { return written(lock) };
-        let places = || catalogue::placed_libraries().map(|_| OnceLock::new()).collect();
-        self.library_parameters.get_or_init(places)[index].get_or_init(|| written(lock).for_library(library))
+        let empty_cache = || catalogue::placed_libraries().map(|_| OnceLock::new()).collect();
+        let cache = self.library_parameters.get_or_init(empty_cache);
+        cache[index].get_or_init(|| written(lock).for_library(library))
     }
 
     /// Returns a lock's parameters as the file has them, without overrides or the defaults of a library.
     pub(crate) fn original_parameters_of(&self, lock: &LockInfo) -> &Parameters {
-        let own =
-            self.setup_of(lock).and_then(|own| self.original_setups.iter().find(|it| it.locks == own.locks));
-        own.map_or(&self.original, |setup| &setup.parameters)
+        let Some(current) = self.setup_of(lock) else { return &self.original };
+        let original = self.original_setups.iter().find(|setup| setup.locks == current.locks);
+        original.map_or(&self.original, |setup| &setup.parameters)
     }
 
     /// Returns the faults scheduled for a lock.
@@ -257,20 +272,27 @@ impl Scenario {
         Some(template::filled(text, self.parameters_of(lock)))
     }
 
-    /// Returns why a lock escapes a scenario that injects a server setting instead of a fault, if it lacks that setting.
+    /// Returns why the scenario would test nothing on a lock that it does not list, or `None` if the lock can run.
+    ///
+    /// Some scenarios inject no fault, but a server setting that their `injects` sentence names. A lock without that
+    /// setting would pass untested.
     pub(crate) fn missing_premise(&self, lock: &'static LockInfo) -> Option<String> {
         let text = self.setup_of(lock).map_or(&self.injects, |setup| &setup.injects).as_ref()?;
         // A count, such as that of the servers, only sizes the experiment.
-        let is_named = |it: &&Parameter| {
-            matches!(it.kind, Kind::Choice(_)) && text.contains(&format!("{{{}}}", it.name))
+        let is_named = |parameter: &&Parameter| {
+            matches!(parameter.kind, Kind::Choice(_)) && text.contains(&format!("{{{}}}", parameter.name))
         };
         let named = self.parameters_of(lock).iter().filter(is_named).filter_map(Parameter::known);
-        // Commands that a release accepted keep working.
-        let settings = Vec::from_iter(named.filter(|it| it.family.is_some_and(catalogue::is_recent)));
+        // Only settings of recent families count, so that commands which a release accepted keep working.
+        let settings =
+            Vec::from_iter(named.filter(|setting| setting.family.is_some_and(catalogue::is_recent)));
         let is_missing = !self.locks.contains(&lock)
             && self.faults_of(lock).is_empty()
-            && settings.iter().all(|it| !it.is_set_by(lock.family));
-        let setting = settings.first().filter(|_| is_missing)?;
+            && settings.iter().all(|setting| !setting.is_set_by(lock.family));
+        if !is_missing {
+            return None;
+        }
+        let setting = settings.first()?;
         Some(format!("the scenario only sets {} ({})", setting.name, setting.belongs_to()?))
     }
 
@@ -281,7 +303,7 @@ impl Scenario {
 
     /// Returns `true` if the file declares the lock a control, which is judged even if no fault fires.
     pub fn is_control(&self, lock: &LockInfo) -> bool {
-        self.controls.iter().any(|it| self.placed(it) == lock)
+        self.controls.iter().any(|control| self.placed(control) == lock)
     }
 
     /// Returns why a lock would show no anomaly, or `None` if the file does not say.
@@ -294,7 +316,7 @@ impl Scenario {
             let reason = "these settings, fences or seeds either prevent the failure or miss it".to_owned();
             Explanation { withstands: false, reason, counterexample: Some(counterexample) }
         };
-        match self.explanations.iter().find(|(it, _)| *it == lock) {
+        match self.explanations.iter().find(|(explained, _)| *explained == lock) {
             Some((_, written))
                 if self.is_modified() && (!written.withstands || self.has_override_against(lock)) =>
             {
@@ -324,6 +346,7 @@ impl Scenario {
         parameters.clients().low < 2 || parameters.iter().filter(bears_on_lock).any(is_changed)
     }
 
+    /// Returns `true` if the file expects two holders, or a lost or doubled debit, in some row of a lock.
     fn expects_anomaly(&self, lock: &LockInfo) -> bool {
         let anomalies = [Count::DoubleHolders, Count::LostDebits, Count::DoubleDebits];
         self.rows().into_iter().any(|row| row.lock == lock && self.expects_any(row, &anomalies))
@@ -348,7 +371,7 @@ impl Scenario {
     /// Returns `true` if a fence mode [`applies`] to a lock, and `tokens=off` does not rule it out.
     pub fn supports(&self, lock: &LockInfo, fence: FenceMode) -> bool {
         let tokens = self.parameters_of(lock).get(behaviour::TOKENS.name);
-        let is_off = tokens.is_some_and(|it| it.span.written(it.kind) == "off");
+        let is_off = tokens.is_some_and(|tokens| tokens.span.written(tokens.kind) == "off");
         applies(&LockInfo { tokens: lock.tokens && !is_off, ..*lock }, fence)
     }
 
@@ -357,36 +380,38 @@ impl Scenario {
     pub fn conflict(&self, row: Row) -> Option<&'static str> {
         let config = self.run_config(row, 0);
         // A scenario's own timings are scaled to its faults, so they only get a note.
-        let is_timed =
-            self.overridden().any(|it| ["lease", "renew_every", "renewals"].contains(&it.as_str()));
-        config.conflict().or_else(|| config.library_refusal().filter(|_| is_timed))
+        let overrides_timing =
+            self.overridden().any(|name| ["lease", "renew_every", "renewals"].contains(&name.as_str()));
+        config.conflict().or_else(|| config.library_refusal().filter(|_| overrides_timing))
     }
 
     /// Returns the expectations that select a row.
     pub fn expectations_of(&self, row: Row) -> impl Iterator<Item = &Expectation> {
-        self.expectations.iter().filter(move |it| self.selects(it, row))
+        self.expectations.iter().filter(move |expectation| self.selects(expectation, row))
     }
 
     /// Returns what the file expects of a row's availability.
     pub fn bounds_of(&self, row: Row) -> impl Iterator<Item = (Measure, Comparison)> {
         let all = self.expectations.iter().zip(&self.bounds);
-        all.filter(move |(it, _)| self.selects(it, row)).flat_map(|it| it.1).copied()
+        let selecting = all.filter(move |(expectation, _)| self.selects(expectation, row));
+        selecting.flat_map(|(_, bounds)| bounds).copied()
     }
 
     /// Returns `true` if the file expects one of these counts to be above zero in a row.
     fn expects_any(&self, row: Row, counts: &[Count]) -> bool {
-        let is_one = |check: &Check| match check {
+        let expects_count = |check: &Check| match check {
             Check::Count(count, comparison) => counts.contains(count) && !comparison.holds(0),
             _ => false,
         };
-        self.expectations_of(row).flat_map(|it| &it.checks).any(is_one)
+        self.expectations_of(row).flat_map(|expectation| &expectation.checks).any(expects_count)
     }
 
     /// Returns `true` if two scenarios are equivalent, ignoring comments, layout, key spellings and parameter
     /// order.
     pub fn says_the_same_as(&self, other: &Scenario) -> bool {
-        let expectations = |it: &Scenario| -> Vec<Expectation> {
-            it.expectations.iter().map(|one| Expectation { line: 0, ..one.clone() }).collect()
+        let expectations = |scenario: &Scenario| -> Vec<Expectation> {
+            let without_line = |expectation: &Expectation| Expectation { line: 0, ..expectation.clone() };
+            scenario.expectations.iter().map(without_line).collect()
         };
         self.title == other.title
             && self.description == other.description
@@ -409,7 +434,8 @@ impl Scenario {
     }
 }
 
-/// See [`Scenario::rows`].
+/// Returns every valid combination, in the order of [`Scenario::rows`]. If `fences` is `None`, it takes those without
+/// a known flaw.
 pub(crate) fn rows(
     locks: &[&'static LockInfo],
     workloads: &[&'static WorkloadInfo],

@@ -1,4 +1,6 @@
-//! Selects the rows and seeds to run.
+//! Selects the rows and seeds to run, from a scenario and the flags `--lock`, `--fence`, `--workload` and `--seeds`.
+//!
+//! A selection that would test nothing, or silently ignore a name, is an error.
 
 use fencepost_models::catalogue::{self, WORKLOADS};
 use fencepost_models::client::lock::LockInfo;
@@ -54,7 +56,7 @@ pub struct Selection {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SelectionError {
     /// A name is unknown.
-    #[error("there is no {what} `{name}`{}\n{}", nearest.as_ref().map(|it| format!(": {it}")).unwrap_or_default(), alternatives(what, name, all))]
+    #[error("there is no {what} `{name}`{}\n{}", nearest.as_ref().map(|suggestion| format!(": {suggestion}")).unwrap_or_default(), alternatives(what, name, all))]
     Unknown {
         /// Lock, fence or workload.
         what: &'static str,
@@ -97,6 +99,7 @@ fn alternatives(what: &str, name: &str, all: &str) -> String {
     if what == "lock" { Advice::on_lock(name).help } else { format!("available: {all}") }
 }
 
+/// The hint for a fence that fits none of the selected locks and workloads.
 const FENCES_NEED: &str = "`write` and `token` need a lock with tokens, `version` needs a workload that rewrites a record, and `idempotency` one that charges, such as `invoice` or `tick`";
 
 impl Selection {
@@ -115,6 +118,7 @@ impl Selection {
         let rows = candidates(scenario, wanted)?;
         let (rows, omitted): (Vec<Row>, _) =
             rows.into_iter().partition(|row| scenario.conflict(*row).is_none());
+        // Each name had a row among the candidates, so only a conflict can have removed it.
         if rows.is_empty() || each_has_a_row(scenario, wanted, &rows).is_err() {
             let reasons = conflicts(scenario, &omitted).join("; ");
             return Err(SelectionError::Nothing(format!(
@@ -145,10 +149,10 @@ impl Selection {
     /// Returns `true` if the scenario's expectations apply: the rows and parameters are the file's own, with at
     /// least its number of seeds.
     pub fn is_judged(&self, scenario: &Scenario) -> bool {
-        let enough = |(row, seeds): &(Row, u64)| *seeds >= scenario.seeds.of(row.lock);
         let own_rows = scenario.rows();
-        let own = |(row, _): &(Row, u64)| own_rows.contains(row);
-        !scenario.is_modified() && self.first_seed == 0 && self.rows.iter().all(|it| own(it) && enough(it))
+        let is_complete =
+            |(row, seeds): &(Row, u64)| own_rows.contains(row) && *seeds >= scenario.seeds.of(row.lock);
+        !scenario.is_modified() && self.first_seed == 0 && self.rows.iter().all(is_complete)
     }
 
     /// Returns a copy with at most `seeds` seeds per row.
@@ -174,8 +178,8 @@ fn candidates(scenario: &Scenario, wanted: &RowFilter) -> Result<Vec<Row>, Selec
         return Err(SelectionError::Nothing(format!(
             "fence {} does not apply to lock {} with workload {}\n{FENCES_NEED}",
             names(fences.iter().flatten().map(|fence| fence_label(*fence))),
-            names(locks.iter().map(|it| it.name)),
-            names(workloads.iter().map(|it| it.name)),
+            names(locks.iter().map(|lock| lock.name)),
+            names(workloads.iter().map(|workload| workload.name)),
         )));
     }
     for row in &rows {
@@ -190,27 +194,26 @@ fn candidates(scenario: &Scenario, wanted: &RowFilter) -> Result<Vec<Row>, Selec
 
 /// States each distinct conflict among `rows`, with the rows that have it.
 fn conflicts(scenario: &Scenario, rows: &[Row]) -> Vec<String> {
-    let all = Vec::from_iter(rows.iter().filter_map(|row| Some((row, scenario.conflict(*row)?))));
+    let conflicting = Vec::from_iter(rows.iter().filter_map(|row| Some((row, scenario.conflict(*row)?))));
     let describe = |reason| {
-        let list = |name: fn(&Row) -> &'static str| {
-            distinct(all.iter().filter(|(_, it)| *it == reason).map(|(row, _)| name(row))).join(" or ")
-        };
-        let (locks, fences, workloads) =
-            (list(|it| it.lock.name), list(|it| fence_label(it.fence)), list(|it| it.workload.name));
+        let affected = || conflicting.iter().filter(|(_, own)| *own == reason).map(|(row, _)| row);
+        let locks = distinct(affected().map(|row| row.lock.name)).join(" or ");
+        let fences = distinct(affected().map(|row| fence_label(row.fence))).join(" or ");
+        let workloads = distinct(affected().map(|row| row.workload.name)).join(" or ");
         format!("{locks} cannot run with fence {fences} in workload {workloads}: {reason}")
     };
-    distinct(all.iter().map(|(_, reason)| *reason)).into_iter().map(describe).collect()
+    distinct(conflicting.iter().map(|(_, reason)| *reason)).into_iter().map(describe).collect()
 }
 
 /// Rejects a requested name that would otherwise be silently ignored.
 fn each_has_a_row(scenario: &Scenario, wanted: &RowFilter, rows: &[Row]) -> Result<(), SelectionError> {
-    let absent = |what, names: &[String], is_in: &dyn Fn(&str, &Row) -> bool| {
-        let name = names.iter().find(|name| !rows.iter().any(|row| is_in(name, row)));
-        name.map_or(Ok(()), |name| Err(SelectionError::InNoRow { what, name: name.clone() }))
+    let check = |what, names: &[String], is_in: &dyn Fn(&str, &Row) -> bool| {
+        let unused = names.iter().find(|name| !rows.iter().any(|row| is_in(name, row)));
+        unused.map_or(Ok(()), |name| Err(SelectionError::InNoRow { what, name: name.clone() }))
     };
-    absent("lock", &wanted.locks, &|name, row| locks_named(scenario, name).contains(&row.lock))?;
-    absent("fence", &wanted.fences, &|name, row| catalogue::fence(name) == Some(row.fence))?;
-    absent("workload", &wanted.workloads, &|name, row| row.workload.name == name)
+    check("lock", &wanted.locks, &|name, row| locks_named(scenario, name).contains(&row.lock))?;
+    check("fence", &wanted.fences, &|name, row| catalogue::fence(name) == Some(row.fence))?;
+    check("workload", &wanted.workloads, &|name, row| row.workload.name == name)
 }
 
 fn locks(scenario: &Scenario, wanted: &[String]) -> Result<Vec<&'static LockInfo>, SelectionError> {
@@ -233,8 +236,9 @@ fn locks(scenario: &Scenario, wanted: &[String]) -> Result<Vec<&'static LockInfo
 /// locks.
 fn locks_named(scenario: &Scenario, name: &str) -> Vec<&'static LockInfo> {
     let all = lock_names::locks_named(name);
-    let listed: Vec<_> = all.iter().copied().filter(|it| scenario.locks.contains(it)).collect();
-    distinct(if listed.is_empty() { all } else { listed }.into_iter().map(|it| scenario.placed(it)))
+    let listed: Vec<_> = all.iter().copied().filter(|lock| scenario.locks.contains(lock)).collect();
+    let chosen = if listed.is_empty() { all } else { listed };
+    distinct(chosen.into_iter().map(|lock| scenario.placed(lock)))
 }
 
 fn workloads(scenario: &Scenario, wanted: &[String]) -> Result<Vec<&'static WorkloadInfo>, SelectionError> {
@@ -242,11 +246,13 @@ fn workloads(scenario: &Scenario, wanted: &[String]) -> Result<Vec<&'static Work
         return Ok(scenario.workloads.clone());
     }
     let named = |name: &String| {
-        catalogue::workload(name).ok_or_else(|| unknown("workload", name, WORKLOADS.iter().map(|it| it.name)))
+        catalogue::workload(name)
+            .ok_or_else(|| unknown("workload", name, WORKLOADS.iter().map(|workload| workload.name)))
     };
     wanted.iter().map(named).collect::<Result<Vec<_>, _>>().map(distinct)
 }
 
+/// Resolves the names of fences. `None` stands for every applicable fence without a known flaw.
 fn fences(scenario: &Scenario, wanted: &[String]) -> Result<Option<Vec<FenceMode>>, SelectionError> {
     if wanted.is_empty() {
         return Ok(scenario.fences.clone());

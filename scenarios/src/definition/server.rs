@@ -61,6 +61,6 @@ impl AuditServer {
             Self::Mysql,
             Self::ZooKeeper,
         ];
-        all.into_iter().find(|it| it.name() == name)
+        all.into_iter().find(|server| server.name() == name)
     }
 }

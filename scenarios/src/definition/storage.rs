@@ -47,6 +47,7 @@ impl Storage {
     /// Returns the sound fences that an application can add without changing the storage system.
     pub fn fences(self) -> &'static [FenceMode] {
         match self {
+            // The application cannot make these two compare a fencing token.
             Storage::S3 => &[FenceMode::Cas, FenceMode::Idempotency],
             Storage::Http => &[FenceMode::Idempotency],
             _ => &[FenceMode::ReadWrite, FenceMode::Cas, FenceMode::Idempotency],
@@ -58,14 +59,15 @@ impl FromStr for Storage {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Storage, String> {
-        let names = || Storage::ALL.iter().map(|it| it.name());
+        let names = || Storage::ALL.iter().map(|storage| storage.name());
         let name = match &*text.to_ascii_lowercase() {
             "postgresql" => "postgres".to_owned(),
             "valkey" => "redis".to_owned(),
             other => other.to_owned(),
         };
-        Storage::ALL.iter().copied().find(|it| it.name() == name).ok_or_else(|| {
-            let nearest = did_you_mean(&name, names()).map(|it| format!(": {it}")).unwrap_or_default();
+        Storage::ALL.iter().copied().find(|storage| storage.name() == name).ok_or_else(|| {
+            let nearest =
+                did_you_mean(&name, names()).map(|suggestion| format!(": {suggestion}")).unwrap_or_default();
             format!(
                 "there is no storage `{text}`{nearest}\navailable: {}",
                 Vec::from_iter(names()).join(", ")

@@ -1,4 +1,6 @@
-//! Finds the settings and faults of a scenario that have no effect. Releases accepted them, so none is an error.
+//! Finds the settings and faults of a scenario that have no effect, and the events that settings schedule.
+//!
+//! A setting without effect gets a note and is not an error, because released versions accepted it.
 
 use fencepost_models::base::setting::{Setting, SettingKind};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
@@ -13,29 +15,46 @@ use crate::definition::scenario::{Row, Scenario};
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::Span;
 
-/// A parameter that only some rows use, the reason why the others do not, and the test for one that does.
-type PartialUse = (&'static str, &'static str, fn(&Row) -> bool);
+/// A general parameter that only some rows use.
+struct PartialUse {
+    name: &'static str,
+    /// The reason why the other rows do not use it.
+    reason: &'static str,
+    is_used_by: fn(&Row) -> bool,
+}
+
+const fn for_ticks(name: &'static str) -> PartialUse {
+    PartialUse {
+        name,
+        reason: "it needs the tick workload",
+        is_used_by: |row| row.workload.pace == Pace::AtEachTick,
+    }
+}
 
 const PARTIAL_USES: [PartialUse; 4] = [
-    ("tick_every", "it needs the tick workload", |row| row.workload.pace == Pace::AtEachTick),
-    ("schedule", "it needs the tick workload", |row| row.workload.pace == Pace::AtEachTick),
-    ("lock_at_least", "it needs the tick workload", |row| row.workload.pace == Pace::AtEachTick),
-    ("fsync", "the data is not in a separate ledger", |row| row.lock.data == DataPlacement::Elsewhere),
+    for_ticks("tick_every"),
+    for_ticks("schedule"),
+    for_ticks("lock_at_least"),
+    PartialUse {
+        name: "fsync",
+        reason: "the data is not in a separate ledger",
+        is_used_by: |row| row.lock.data == DataPlacement::Elsewhere,
+    },
 ];
 
 /// Returns why a row does not use a general parameter, or `None` if it does.
 pub(crate) fn why_unused(name: &str, row: Row) -> Option<String> {
-    let (_, reason, _) =
-        PARTIAL_USES.iter().find(|(unused, _, is_used)| *unused == name && !is_used(&row))?;
-    Some((*reason).to_owned())
+    let unused = PARTIAL_USES.iter().find(|partial| partial.name == name && !(partial.is_used_by)(&row))?;
+    Some(unused.reason.to_owned())
 }
 
 impl Scenario {
-    /// Returns the parameters that the user has set.
+    /// Returns the parameters that the user has set, and to which no fault refers.
     fn given(&self) -> Vec<&String> {
         // A built-in scenario has settings for several locks, of which the user may select one.
-        let in_file = self.parameters.iter().filter(|it| it.origin == Origin::File && !self.is_builtin());
-        let given = self.overridden().chain(in_file.map(|it| &it.name));
+        let in_file =
+            self.parameters.iter().filter(|parameter| parameter.origin == Origin::File && !self.is_builtin());
+        let given = self.overridden().chain(in_file.map(|parameter| &parameter.name));
         // A fault can take its size from any parameter.
         distinct(given.filter(|name| !self.source.contains(&format!("${name}"))))
     }
@@ -44,22 +63,29 @@ impl Scenario {
     #[doc(hidden)]
     pub fn unused_settings(&self, locks: &[&'static LockInfo]) -> Vec<String> {
         let describe = |name: &String| {
-            let known = known(name)?;
-            let owners = locks.iter().filter(|lock| known.is_set_by(lock.family));
-            let reason =
-                match owners.map(|lock| self.why_ignored(lock, name)).collect::<Option<Vec<_>>>()?.pop() {
-                    Some(reason) => reason,
-                    // A file may serve other locks than those that were selected.
-                    None if !self.overridden().any(|it| it == name)
-                        && self.locks.iter().any(|it| known.is_set_by(it.family)) =>
-                    {
-                        return None;
-                    }
-                    None => format!("it applies to {}", known.belongs_to()?),
-                };
+            let reason = self.why_none_uses(name, locks)?;
             Some(format!("{name} has no effect here: {reason}."))
         };
         self.given().into_iter().filter_map(describe).collect()
+    }
+
+    /// Returns why none of `locks` uses a setting, or `None` if there is nothing to report.
+    fn why_none_uses(&self, name: &str, locks: &[&'static LockInfo]) -> Option<String> {
+        let known = known(name)?;
+        let mut last_reason = None;
+        for lock in locks.iter().filter(|lock| known.is_set_by(lock.family)) {
+            // One lock that follows the setting is enough.
+            last_reason = Some(self.why_ignored(lock, name)?);
+        }
+        if last_reason.is_some() {
+            return last_reason;
+        }
+        // No selected lock has the setting, but the file may have it for one of its other locks.
+        let is_overridden = self.overridden().any(|overridden| overridden == name);
+        if !is_overridden && self.locks.iter().any(|lock| known.is_set_by(lock.family)) {
+            return None;
+        }
+        Some(format!("it applies to {}", known.belongs_to()?))
     }
 
     /// States each general parameter that none of `rows` uses, and each fault that a sweep has reduced to nothing.
@@ -67,27 +93,35 @@ impl Scenario {
     pub fn unused_in(&self, rows: impl IntoIterator<Item = Row>) -> Vec<String> {
         let rows: Vec<Row> = rows.into_iter().collect();
         let given = self.given();
-        let unused = PARTIAL_USES
-            .iter()
-            .filter(|(name, _, is_used)| given.iter().any(|it| it == name) && !rows.iter().any(is_used));
-        let parameters = unused.map(|(name, reason, _)| format!("{name} has no effect here: {reason}."));
+        let is_unused = |partial: &&PartialUse| {
+            given.iter().any(|name| *name == partial.name) && !rows.iter().any(partial.is_used_by)
+        };
+        let unused = PARTIAL_USES.iter().filter(is_unused);
+        let parameters =
+            unused.map(|PartialUse { name, reason, .. }| format!("{name} has no effect here: {reason}."));
         let faults = rows.iter().flat_map(|row| self.faults_of(row.lock));
-        let faults = faults.filter(|it| self.is_baseline && is_empty(it)).map(|it| {
-            format!("A fault has a length or size of zero, so it tests nothing: {}.", in_words(it))
+        let faults = faults.filter(|fault| self.is_baseline && is_empty(fault)).map(|fault| {
+            format!("A fault has a length or size of zero, so it tests nothing: {}.", in_words(fault))
         });
         distinct(parameters.chain(faults))
     }
 
     /// Returns `true` if a fault has a length or a size of zero.
     pub(crate) fn has_empty_fault(&self) -> bool {
-        self.faults.iter().chain(self.setups.iter().flat_map(|it| &it.faults)).any(is_empty)
+        self.faults.iter().chain(self.setups.iter().flat_map(|setup| &setup.faults)).any(is_empty)
     }
 
-    /// Returns why a lock ignores one of its family's settings. If the setting depends on a range, some runs may use it.
+    /// Returns why a lock ignores one of its family's settings, or `None` if it may follow it.
+    ///
+    /// The reason comes from the configuration of one seed. If a count or a choice of the family is a range, other
+    /// seeds may use the setting, so the result is `None`.
     pub(crate) fn why_ignored(&self, lock: &'static LockInfo, name: &str) -> Option<String> {
         let is_fixed = |setting: &Setting| {
             setting.kind == SettingKind::Duration
-                || self.parameters_of(lock).get(setting.name).is_none_or(|it| it.span.is_single())
+                || self
+                    .parameters_of(lock)
+                    .get(setting.name)
+                    .is_none_or(|parameter| parameter.span.is_single())
         };
         advice::why_ignored(&self.client_config(lock), name)
             .filter(|_| lock.family.settings.iter().all(is_fixed))
@@ -99,7 +133,7 @@ impl Scenario {
         advice::of(lock).find_map(|advice| {
             let ((description, note), setting) = (advice.event?, advice.setting.name);
             let due_ns = self.parameters_of(lock).get(setting)?.span.low.unsigned_abs();
-            // The clock that times it may be fast.
+            // The clock that times it may be fast, so allow 1 %.
             let earliest_ns = due_ns - due_ns / 100;
             self.why_ignored(lock, setting).is_none().then_some(ScheduledEvent {
                 description,

@@ -15,7 +15,8 @@ pub struct Family {
     pub(crate) scenarios: &'static [&'static str],
     /// The test of a review that belongs here, even if it needs other faults or settings to prepare its own.
     pub(crate) test: Option<Test>,
-    /// Whether the family affects a lock's ratings.
+    /// Whether the family affects a lock's ratings. `disk` does not: a disk that loses acknowledged writes loses the
+    /// data under any lock.
     pub counts: bool,
 }
 

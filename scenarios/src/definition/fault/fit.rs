@@ -1,4 +1,6 @@
-//! Consistency checks that reject a fault which could have no effect.
+//! Rejects a fault whose parts do not fit together, such as a disk fault on a node without a disk.
+//!
+//! Such a fault could have no effect, so its runs would pass without having tested anything.
 
 use fencepost_models::base::aims::{CLIENTS, EVERYBODY, FaultTargets, NodeCount, NodeInfo, Point};
 use fencepost_models::catalogue;
@@ -36,12 +38,15 @@ pub fn fits<N>(fault: &Fault<N>, scene: &Scene) -> Result<(), Misfit> {
         check_point(target, point, scene)?;
     }
     let kind = kinds::of(&fault.what);
-    match kind.needs {
-        Needs::ANode => kinds::of_system(&fault.what).map_or(Ok(()), |it| check_system(it, target, scene)),
-        Needs::ADisk => has_disk(target, scene),
+    let checked = match kind.needs {
+        Needs::ANode => match kinds::of_system(&fault.what) {
+            Some(system_fault) => check_system(system_fault, target, scene),
+            None => Ok(()),
+        },
+        Needs::ADisk => check_disk(target, scene),
         Needs::AGroup => check_group(target, scene),
-    }
-    .map_err(|(why, help)| {
+    };
+    checked.map_err(|(why, help)| {
         let message = format!("{} cannot target `{}`", kind.with_article(), written(target));
         Misfit { key: "target", message, why, help }
     })
@@ -59,12 +64,14 @@ fn check_link(one: &Target, other: &Target, scene: &Scene) -> Result<(), Misfit>
             None,
         );
     }
+    // A target such as `all nodes` spans the groups, so it has some connection.
     let (Some(from), Some(to)) = (scene.group(one), scene.group(other)) else { return Ok(()) };
     let help = Some("name a client and a server, or two servers of one cluster");
     let message = "there is no such connection";
     if *from == CLIENTS && *to == CLIENTS {
         return reject(message, "clients send nothing to each other".to_owned(), help);
     }
+    // A server exchanges messages only with clients, and with the other servers of its own group.
     if *from != CLIENTS && *to != CLIENTS && (from != to || node_count(from.nodes) < 2) {
         let why = format!("nothing is ever sent between `{}` and `{}`", written(one), written(other));
         return reject(message, why, help);
@@ -74,19 +81,20 @@ fn check_link(one: &Target, other: &Target, scene: &Scene) -> Result<(), Misfit>
 
 /// Checks that a target can reach a point. A lock may also define points in its client code.
 fn check_point(target: &Target, point: &Point, scene: &Scene) -> Result<(), Misfit> {
-    let pass = |group: &&&FaultTargets| group.every_role().any(|role| role.name == point.by);
-    let passing: Vec<&FaultTargets> = scene.groups.iter().filter(pass).copied().collect();
+    let has_role = |group: &FaultTargets, name: &str| group.every_role().any(|role| role.name == name);
+    let passing: Vec<&FaultTargets> =
+        scene.groups.iter().copied().filter(|group| has_role(group, point.by)).collect();
     let Some(first) = passing.first() else { return Ok(()) };
-    let can_be_one_of = |group: &FaultTargets| match target {
-        Target::Node(name) => scene.node(name).is_some_and(|(its, _)| its == group),
+    let can_pass_in = |group: &FaultTargets| match target {
+        Target::Node(name) => scene.node(name).is_some_and(|(own_group, _)| own_group == group),
         Target::Role(role) | Target::Some { role, .. } => {
-            let (role, all) = (Some(role.as_str()), group.all.map(|role| role.name));
-            let is_of_group = group.every_role().any(|it| Some(it.name) == role);
-            role == Some(EVERYBODY.name)
-                || is_of_group && (role == Some(point.by) || role == all || all == Some(point.by))
+            // Two roles of a group overlap if they are the same, or if every node of the group has one of them.
+            let covers_group = |name: &str| group.all.is_some_and(|all| all.name == name);
+            let overlaps = role == point.by || covers_group(role) || covers_group(point.by);
+            role == EVERYBODY.name || has_role(group, role) && overlaps
         }
     };
-    if passing.iter().any(|group| can_be_one_of(group)) {
+    if passing.iter().any(|group| can_pass_in(group)) {
         return Ok(());
     }
     let is_passed_by_all = first.all.is_some_and(|all| all.name == point.by);
@@ -98,17 +106,19 @@ fn check_point(target: &Target, point: &Point, scene: &Scene) -> Result<(), Misf
     Err(Misfit { key: "point", message, why: format!("only {who} does"), help: None })
 }
 
+/// The reason why a target is unsuitable, and a suggested correction.
 type Reason = (String, Option<String>);
 
 /// Checks that the scene has the system to which a fault belongs, and that the target is a part of it.
 fn check_system(fault: &SystemFault, target: &Target, scene: &Scene) -> Result<(), Reason> {
-    let groups = scene.groups.iter().copied().filter(|it| (fault.is_of)(it)).collect();
+    let groups = scene.groups.iter().copied().filter(|group| (fault.is_of)(group)).collect();
     let system = Scene { groups, clients: scene.clients };
     if system.groups.is_empty() {
         let mut locks =
             Vec::from_iter(catalogue::built_in_locks().filter(|lock| (fault.is_of)(lock.family.aims)));
-        if locks.iter().any(|it| it.family != locks[0].family) {
-            locks.dedup_by_key(|it| it.family.name);
+        // If several families have the fault, one lock stands for each.
+        if locks.iter().any(|lock| lock.family != locks[0].family) {
+            locks.dedup_by_key(|lock| lock.family.name);
         }
         let names: Vec<&str> = locks.iter().map(|lock| lock.name).collect();
         return Err((
@@ -125,7 +135,8 @@ fn check_system(fault: &SystemFault, target: &Target, scene: &Scene) -> Result<(
     }
 }
 
-fn has_disk(target: &Target, scene: &Scene) -> Result<(), Reason> {
+/// Checks that at least one node of the target stores data on a disk.
+fn check_disk(target: &Target, scene: &Scene) -> Result<(), Reason> {
     let nodes: Vec<NodeInfo> = match target {
         Target::Node(name) => scene.node(name).map(|(_, node)| node).into_iter().collect(),
         _ => scene.group(target).map_or_else(|| scene.nodes(), |group| group.nodes.to_vec()),
@@ -133,11 +144,12 @@ fn has_disk(target: &Target, scene: &Scene) -> Result<(), Reason> {
     if nodes.iter().any(|node| node.has_disk) {
         return Ok(());
     }
-    let with: Vec<String> =
-        scene.nodes().iter().filter(|it| it.has_disk).map(|it| format!("`{}`", it.name)).collect();
-    Err(("stores nothing on disk".to_owned(), Some(format!("nodes with a disk: {}", with.join(", ")))))
+    let with_disk: Vec<String> =
+        scene.nodes().iter().filter(|node| node.has_disk).map(|node| format!("`{}`", node.name)).collect();
+    Err(("stores nothing on disk".to_owned(), Some(format!("nodes with a disk: {}", with_disk.join(", ")))))
 }
 
+/// Checks that the target is several nodes that exchange messages, as a partition needs.
 fn check_group(target: &Target, scene: &Scene) -> Result<(), Reason> {
     let why = match (target, scene.group(target)) {
         (Target::Some { share: Share::One, .. } | Target::Node(_) | Target::Role(_), _) => {
@@ -151,6 +163,7 @@ fn check_group(target: &Target, scene: &Scene) -> Result<(), Reason> {
     Err((why.to_owned(), Some("`all nodes` selects every client and server".to_owned())))
 }
 
+/// Counts nodes, only to distinguish one from several. The clients count as several, whatever their number.
 fn node_count(nodes: &[NodeInfo]) -> u32 {
     let count = |node: &NodeInfo| match node.count {
         NodeCount::One => 1,

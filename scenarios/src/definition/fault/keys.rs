@@ -1,4 +1,4 @@
-//! The keys that every fault takes.
+//! The keys that every `[[faults]]` table of a scenario file takes, and those of its trigger `at`.
 
 #![expect(missing_docs, reason = "each key carries its own description")]
 

@@ -1,4 +1,4 @@
-//! The table of fault kinds.
+//! The table of fault kinds: the name, keys, valid targets and ending of each. The submodules hold its entries.
 
 mod clock;
 mod disk;
@@ -100,6 +100,7 @@ pub fn named(name: &str) -> Option<&'static FaultKindInfo> {
 pub fn of<N>(what: &Effect<N>) -> &'static FaultKindInfo {
     let wanted = Action::from(what.map(&mut |_| ()));
     let is_same = |kind: &&FaultKindInfo| match Action::from(kind.what.map(&mut |_| ())) {
+        // The faults of all systems share one variant, so its content must be compared too.
         listed @ Action::System(_) => listed == wanted,
         listed => discriminant(&listed) == discriminant(&wanted),
     };
@@ -157,6 +158,7 @@ impl FaultKindInfo {
         let mut keys = FAULT.to_vec();
         keys.extend(self.end.lasts());
         keys.extend(self.own_keys());
+        // The general examples name the holder and one of its points, which do not suit every kind.
         let target = match self.needs {
             Needs::ANode if of_system(&self.what).is_some() => "\"primary\"",
             Needs::ANode => return keys,
@@ -200,6 +202,7 @@ pub const SHAPES: &[(&str, Shape, &str)] = &[
 /// Stands for a target that the file supplies.
 const PLACEHOLDER: Target = Target::Role(String::new());
 
+/// Defines a non-numeric key that has a default.
 const fn word(
     name: &'static str,
     value: Value,

@@ -1,4 +1,4 @@
-//! Predefined faults with values for most of their keys.
+//! The predefined faults of `presets.toml`. A file selects one with `preset`, and can override any of its keys.
 
 use std::sync::LazyLock;
 
@@ -27,7 +27,8 @@ static PRESETS: LazyLock<Vec<Preset>> = LazyLock::new(|| {
     let mut presets: Vec<(usize, Preset)> = Vec::new();
     for (name, value) in FILE.iter() {
         let DeValue::Table(keys) = value.get_ref() else { unreachable!("each preset is a table") };
-        let meaning = keys.get("meaning").and_then(|it| it.get_ref().as_str()).expect("each has a meaning");
+        let meaning =
+            keys.get("meaning").and_then(|meaning| meaning.get_ref().as_str()).expect("each has a meaning");
         presets.push((name.span().start, Preset { name: name.get_ref(), meaning, keys }));
     }
     presets.sort_by_key(|(offset, _)| *offset);
@@ -69,6 +70,7 @@ impl Preset {
 
     /// Formats the keys and values on one line: `kind = "kill" target = "one server"`.
     pub fn written(&self) -> String {
+        // Each preset is a paragraph whose first two lines are its header and its `meaning`.
         let lines = SOURCE.lines().skip_while(|line| *line != format!("[{}]", self.name)).skip(2);
         let lines = lines.take_while(|line| !line.is_empty()).map(str::trim);
         lines.collect::<Vec<_>>().join(" ").replace("= [ ", "= [").replace(", ]", "]")

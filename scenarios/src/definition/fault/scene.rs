@@ -125,13 +125,14 @@ impl Scene {
 
     /// Looks up a node and its group by name.
     pub fn node(&self, name: &str) -> Option<(&'static FaultTargets, NodeInfo)> {
-        let is_one = |node: &NodeInfo| match (node.count, number_of(node, name)) {
+        let is_named = |node: &&NodeInfo| match (node.count, number_of(node, name)) {
             (NodeCount::One, _) => node.name == name,
             (_, None) => false,
             (NodeCount::These(count), Some(number)) => number <= i64::from(count),
+            // The number of clients can be a range, and the node must exist in every run.
             (NodeCount::Clients, Some(number)) => number <= self.clients.low,
         };
-        self.groups.iter().find_map(|group| Some((*group, *group.nodes.iter().find(|node| is_one(node))?)))
+        self.groups.iter().find_map(|group| group.nodes.iter().find(is_named).map(|node| (*group, *node)))
     }
 
     /// Resolves a target name.
@@ -149,18 +150,17 @@ impl Scene {
         if let Some((_, target)) = parts.iter().find(|(written, _)| written == name) {
             return Ok(target.clone());
         }
-        Err(self.out_of_range(name).or_else(|| in_other_locks(name)).unwrap_or_else(|| {
-            let known = self.names();
-            let all = known.iter().map(String::as_str).chain(parts.iter().map(|(name, _)| name.as_str()));
-            let known = known.join(", ");
-            UnknownTarget {
-                message: format!("unknown role or node `{name}`"),
-                label: did_you_mean(name, all),
-                help: Some(format!(
-                    "known names: {known}; or a subset of a role, such as `minority of clients`"
-                )),
-            }
-        }))
+        if let Some(error) = self.out_of_range(name).or_else(|| in_other_locks(name)) {
+            return Err(error);
+        }
+        let known = self.names();
+        let all = known.iter().map(String::as_str).chain(parts.iter().map(|(name, _)| name.as_str()));
+        let known = known.join(", ");
+        Err(UnknownTarget {
+            message: format!("unknown role or node `{name}`"),
+            label: did_you_mean(name, all),
+            help: Some(format!("known names: {known}; or a subset of a role, such as `minority of clients`")),
+        })
     }
 
     /// Returns every subset of every role, with its spelling.
@@ -207,12 +207,12 @@ impl Scene {
 
 /// Diagnoses a name that exists only with locks outside this scenario.
 fn in_other_locks(name: &str) -> Option<UnknownTarget> {
-    let has = |lock: &&LockInfo| {
+    let has_target = |lock: &&LockInfo| {
         let scene = Scene { groups: vec![lock.family.aims], clients: Span::exactly(0) };
         let is_role = lock.family.aims.every_role().any(|role| role.name == name);
         is_role || scene.node(name).is_some() || scene.parts().iter().any(|(written, _)| written == name)
     };
-    let locks: Vec<&str> = catalogue::locks().into_iter().filter(has).map(|lock| lock.name).collect();
+    let locks: Vec<&str> = catalogue::locks().into_iter().filter(has_target).map(|lock| lock.name).collect();
     (!locks.is_empty()).then(|| UnknownTarget {
         message: format!("no lock of this scenario has `{name}`"),
         label: Some(format!("locks that have it: {}", locks.join(", "))),
@@ -224,7 +224,9 @@ fn in_other_locks(name: &str) -> Option<UnknownTarget> {
 pub fn is_client(target: &Target) -> bool {
     match target {
         Target::Node(name) => is_client_name(name),
-        Target::Role(role) | Target::Some { role, .. } => CLIENTS.every_role().any(|it| it.name == role),
+        Target::Role(role) | Target::Some { role, .. } => {
+            CLIENTS.every_role().any(|client_role| client_role.name == role)
+        }
     }
 }
 

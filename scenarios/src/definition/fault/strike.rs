@@ -40,6 +40,7 @@ pub fn can_strike<N>(fault: &Fault<N>, row: Row) -> Result<(), String> {
             row.lock.name
         ));
     }
+    // Only the clocks of the clients and of the lock's own servers can affect the lock.
     if let Target::Node(name) = &fault.target
         && is_of_clock(&fault.what)
         && scene.node(name).is_some_and(|(group, _)| *group != CLIENTS && group != row.lock.family.aims)
@@ -67,11 +68,12 @@ pub(crate) fn targets<N>(fault: &Fault<N>) -> impl Iterator<Item = &Target> {
     [Some(&fault.target), fault.what.other()].into_iter().flatten()
 }
 
-/// Returns why the first fault cannot fire, if the row's workload lets none of them. The lock is ignored, because the
-/// unlocked baseline has no server to target and is still a valid row.
+/// Returns why the first fault cannot fire, if none of them can with the row's workload. The lock is ignored, because
+/// the unlocked baseline has no server to target and is still a valid row.
 pub(crate) fn why_none_fires(faults: &[Template], row: Row) -> Option<String> {
     let rejection = |fault: &Template| targets(fault).find_map(|target| check_called(target, row).err());
-    faults.iter().map(rejection).collect::<Option<Vec<_>>>()?.into_iter().next()
+    let reasons: Vec<String> = faults.iter().map(rejection).collect::<Option<_>>()?;
+    reasons.into_iter().next()
 }
 
 /// Rejects a target that only other workloads call.

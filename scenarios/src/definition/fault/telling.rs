@@ -54,39 +54,40 @@ const LINES_MAX: usize = 8;
 
 /// Describes a schedule with one line per distinct fault.
 pub fn schedule_in_words(faults: &[Fault]) -> Vec<String> {
-    let mut different: Vec<(String, usize)> = Vec::new();
+    let mut counted: Vec<(String, usize)> = Vec::new();
     for fault in faults {
         let line = in_full(fault);
-        match different.iter_mut().find(|(it, _)| *it == line) {
+        match counted.iter_mut().find(|(earlier, _)| *earlier == line) {
             Some((_, times)) => *times += 1,
-            None => different.push((line, 1)),
+            None => counted.push((line, 1)),
         }
     }
-    let rest = different.len().saturating_sub(LINES_MAX);
+    let rest = counted.len().saturating_sub(LINES_MAX);
     let line = |(line, times): &(String, usize)| match times {
         1 => line.clone(),
         times => format!("{line} ({times} times)"),
     };
-    let mut lines: Vec<String> = different.iter().take(LINES_MAX).map(line).collect();
+    let mut lines: Vec<String> = counted.iter().take(LINES_MAX).map(line).collect();
     if rest > 0 {
         lines.push(format!("… and {rest} more"));
     }
     lines
 }
 
+/// Fills the template of a fault's kind with its numbers and targets.
 fn describe_kind<N: Figure>(fault: &Fault<N>) -> String {
     let kind = kinds::of(&fault.what);
-    let mut said = match fault.what {
+    let mut text = match fault.what {
         FaultKind::Cut { both_ways: false, .. } => "cut from {target} to {to}".to_owned(),
         _ => kind.said.to_owned(),
     };
     for (name, value) in values(kind, &fault.what) {
-        said = said.replace(&format!("{{{name}}}"), &value);
+        text = text.replace(&format!("{{{name}}}"), &value);
     }
     if let Some(to) = fault.what.other() {
-        said = said.replace("{to}", &describe_target(to));
+        text = text.replace("{to}", &describe_target(to));
     }
-    said.replace("{target}", &describe_target(&fault.target))
+    text.replace("{target}", &describe_target(&fault.target))
 }
 
 /// Returns the formatted numbers of a fault with their key names.
@@ -127,13 +128,13 @@ fn describe_target(target: &Target) -> String {
         Target::Some { role, share } => (role, share),
     };
     let roles = Scene::everything().roles();
-    let several = roles.iter().find(|it| it.name == role).map_or(role.as_str(), |role| role.plural);
+    let plural = roles.iter().find(|known| known.name == role).map_or(role.as_str(), |known| known.plural);
     match share {
-        Share::One => format!("one of the {several}"),
-        Share::Minority => format!("a minority of the {several}"),
-        Share::MinorityThird => format!("less than a third of the {several}"),
-        Share::Majority => format!("a majority of the {several}"),
-        Share::All => format!("all {several}"),
+        Share::One => format!("one of the {plural}"),
+        Share::Minority => format!("a minority of the {plural}"),
+        Share::MinorityThird => format!("less than a third of the {plural}"),
+        Share::Majority => format!("a majority of the {plural}"),
+        Share::All => format!("all {plural}"),
     }
 }
 

@@ -41,12 +41,12 @@ pub(crate) fn check_numbers(fault: &Template) -> Result<(), String> {
             within(OCCURRENCE.bound(), occurrence).and(within(AFTER.bound(), after_ns))
         }
     }?;
-    fault.lasts_ns.iter().try_for_each(|it| within(LASTS.bound(), it))
+    fault.lasts_ns.iter().try_for_each(|lasts_ns| within(LASTS.bound(), lasts_ns))
 }
 
 fn check_target(target: &Target, scene: &Scene) -> Result<(), String> {
     let name = written(target);
-    let resolved = scene.target(&name).map_err(|it| message(it.message, it.label, it.help))?;
+    let resolved = scene.target(&name).map_err(|error| message(error.message, error.label, error.help))?;
     // For example `{"node": "holder"}`, which a file would read as a role.
     if resolved == *target {
         Ok(())
@@ -59,14 +59,15 @@ fn check_trigger(when: &Trigger<Number>, scene: &Scene) -> Result<(), String> {
     match when {
         Trigger::Time { .. } => Ok(()),
         Trigger::Point { name, .. } => {
-            among("point", name, &Vec::from_iter(scene.points().iter().map(|it| it.name)))
+            among("point", name, &Vec::from_iter(scene.points().iter().map(|point| point.name)))
         }
         Trigger::Event { name, .. } => {
-            among("event", name, &Vec::from_iter(scene.events().iter().map(|it| it.0)))
+            among("event", name, &Vec::from_iter(scene.events().iter().map(|(event, _)| *event)))
         }
     }
 }
 
+/// Checks that `name` is one of the `known` points or events.
 fn among(noun: &str, name: &str, known: &[&str]) -> Result<(), String> {
     if known.contains(&name) {
         return Ok(());
@@ -80,6 +81,7 @@ fn within(bound: Bound, number: &Number) -> Result<(), String> {
 }
 
 fn message(problem: String, reason: Option<String>, help: Option<String>) -> String {
-    let (reason, help) = (reason.map(|it| format!(": {it}")), help.map(|it| format!("\n{it}")));
-    [Some(problem), reason, help].into_iter().flatten().collect()
+    let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
+    let help = help.map(|help| format!("\n{help}")).unwrap_or_default();
+    format!("{problem}{reason}{help}")
 }

@@ -6,13 +6,19 @@ use std::str::FromStr;
 /// The first words of the SQL that can prepare a service.
 const SQL_VERBS: [&str; 6] = ["insert", "update", "delete", "select", "with", "call"];
 
+/// The delimiters of SQL comments. `#` is MySQL's.
+const SQL_COMMENTS: [(&str, &str); 3] = [("--", "\n"), ("#", "\n"), ("/*", "*/")];
+
 /// Replaces each `{{name}}` for which `value` returns a text. Others stay, because they can be part of a request's data.
 pub fn fill_placeholders(text: &str, mut value: impl FnMut(&str) -> Option<String>) -> String {
     let fill = |part: &str| {
-        let placeholder = part.strip_suffix("}}").and_then(|open| open.rsplit_once("{{"));
-        placeholder
-            .and_then(|(before, name)| Some(before.to_owned() + &value(name.trim())?))
-            .unwrap_or(part.to_owned())
+        if let Some(unclosed) = part.strip_suffix("}}")
+            && let Some((before, name)) = unclosed.rsplit_once("{{")
+            && let Some(filling) = value(name.trim())
+        {
+            return before.to_owned() + &filling;
+        }
+        part.to_owned()
     };
     text.split_inclusive("}}").map(fill).collect()
 }
@@ -21,9 +27,8 @@ pub fn fill_placeholders(text: &str, mut value: impl FnMut(&str) -> Option<Strin
 pub fn sql_verb(text: &str) -> String {
     let is_separator = |letter: char| letter.is_whitespace() || letter == '(';
     let mut rest = text.trim_start_matches(is_separator);
-    while let Some((_, after)) = [("--", "\n"), ("#", "\n"), ("/*", "*/")]
-        .into_iter()
-        .find_map(|(start, end)| rest.strip_prefix(start)?.split_once(end))
+    while let Some((_, after)) =
+        SQL_COMMENTS.into_iter().find_map(|(start, end)| rest.strip_prefix(start)?.split_once(end))
     {
         rest = after.trim_start_matches(is_separator);
     }
@@ -71,10 +76,14 @@ impl Trigger {
         self.headers.is_empty() && self.body.lines().next().is_some_and(is_header)
     }
 
-    /// Takes the lines after the path for headers if they look like some, and the rest of the text `ends_headers`.
+    /// Parses `METHOD PATH`, any header lines, and a body.
+    ///
+    /// `ends_headers` receives the text after the lines that look like headers. If it returns `false`, those lines are
+    /// the start of the body.
     fn parse(text: &str, ends_headers: fn(&str) -> bool) -> Result<Trigger, String> {
         let (method, rest) = text.trim_start().split_once(' ').unwrap_or_default();
         let rest = rest.trim_start();
+        // The path ends at the first whitespace outside a placeholder such as `{{ item.id }}`.
         let is_in_placeholder = |at: usize| rest[..at].rfind("{{") > rest[..at].rfind("}}");
         let end =
             rest.match_indices(char::is_whitespace).map(|(at, _)| at).find(|at| !is_in_placeholder(*at));
@@ -129,6 +138,7 @@ impl FromStr for Preparation {
 
     fn from_str(text: &str) -> Result<Preparation, String> {
         let text = text.trim();
+        // `name =` may precede a request.
         let named =
             text.split_once('=').map(|(name, rest)| (name.trim(), rest)).filter(|(name, _)| is_name(name));
         let is_sql = named.is_none() && SQL_VERBS.contains(&&*sql_verb(text));
@@ -170,16 +180,21 @@ impl CannedResponse {
     /// Returns `true` if it is meant for such a call, with or without its query.
     pub fn applies_to(&self, method: &str, path: &str) -> bool {
         let Some((own_method, pattern)) = &self.target else { return true };
-        let matches = |path: &str| match Vec::from_iter(pattern.split('*'))[..] {
-            [first, ref middle @ .., last] => (path.strip_prefix(first))
-                .and_then(|rest| {
-                    middle.iter().try_fold(rest, |rest, part| rest.split_once(part).map(|(_, after)| after))
-                })
-                .is_some_and(|rest| rest.ends_with(last)),
-            _ => pattern == path,
-        };
+        let matches = |path: &str| matches_wildcards(pattern, path);
         own_method == method && (matches(path) || path.split('?').next().is_some_and(matches))
     }
+}
+
+/// Returns `true` if all of `path` matches `pattern`, in which `*` stands for any text.
+fn matches_wildcards(pattern: &str, path: &str) -> bool {
+    let literals = Vec::from_iter(pattern.split('*'));
+    let [first, ref middle @ .., last] = literals[..] else { return pattern == path };
+    let Some(mut rest) = path.strip_prefix(first) else { return false };
+    for literal in middle {
+        let Some((_, after)) = rest.split_once(literal) else { return false };
+        rest = after;
+    }
+    rest.ends_with(last)
 }
 
 impl FromStr for CannedResponse {

@@ -1,4 +1,7 @@
-//! The description of one concurrent run, which a report prints and `--schedule` takes.
+//! The description of one concurrent run of a job's audit, which a report prints and `--schedule` takes.
+//!
+//! Two instances run, A and B. A runs first, and stops before one of its requests. There the schedule's condition
+//! arises, such as the expiry of A's lease, and B runs.
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,7 +13,8 @@ use super::Condition;
 pub struct Schedule {
     /// The condition.
     pub condition: Condition,
-    /// The index of A's request at which the condition arises, or `None` if the instances take turns.
+    /// The index of A's request at which the condition arises, or `None` if the instances take turns. It is written
+    /// from 1, so `expiry:3` has index 2.
     pub stop: Option<usize>,
     /// The order of the requests after that stop.
     pub switches: Switches,
@@ -34,7 +38,7 @@ pub struct Schedule {
 pub enum Switches {
     /// B runs as far as it can, and then A.
     None,
-    /// B, A and B again send so many requests, up to the first zero. The instance whose turn is next then
+    /// The numbers of requests that B, A and B again send, up to the first zero. The instance whose turn is next then
     /// runs as far as it can. This is written like `+turns-2-1`.
     Turns([u8; 3]),
     /// B and A send one request each in turn.
@@ -112,13 +116,15 @@ impl FromStr for Schedule {
             earlier_runs: earlier_runs.unwrap_or(0),
         });
 
-        // Writing it again reveals any part that was unknown, malformed or out of place.
         let is_valid = |schedule: &Schedule| {
             let fits_condition = match schedule.condition {
+                // Switches describe what follows a stop, and only `order` has them or can lack a stop.
                 Condition::Order => schedule.stop.is_some() || switches == Switches::None,
+                // Its runs are written as those of `order`.
                 Condition::Errors => false,
                 _ => schedule.stop.is_some() && switches == Switches::None,
             };
+            // Writing it again reveals any part that was unknown, malformed or out of place.
             schedule.to_string() == text
                 && fits_condition
                 && (schedule.earlier_runs == 0 || schedule.has_run == [false; 2])

@@ -55,8 +55,9 @@ pub const FIXED: Key = key(
 
 const COUNTS: usize = Count::ALL.len();
 
-/// The keys that make assertions about rows.
+/// The keys that make assertions about rows: every count, `blame`, `contract`, and every measure.
 pub const JUDGED: &[Key] = &{
+    // A constant cannot use iterators. The slot after the counts keeps the initial `BLAME`.
     let mut keys = [BLAME; COUNTS + 2 + Measure::ALL.len()];
     let mut index = 0;
     while index < COUNTS {

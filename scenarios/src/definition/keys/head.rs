@@ -1,4 +1,4 @@
-//! The top-level keys.
+//! The top-level keys of a scenario file. Their descriptions appear in the reference and the editor schema.
 
 #![expect(missing_docs, reason = "each key carries its own description")]
 

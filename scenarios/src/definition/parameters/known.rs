@@ -86,6 +86,7 @@ pub static KNOWN: LazyLock<Vec<KnownParameter>> = LazyLock::new(|| {
     known.extend(behaviour::SETTINGS.iter().map(of_setting));
     known.push(deployment());
     for parameter in of_families {
+        // Several families can declare the same setting.
         if known.iter().all(|other| other.name != parameter.name) {
             known.push(parameter);
         }
@@ -96,8 +97,9 @@ pub static KNOWN: LazyLock<Vec<KnownParameter>> = LazyLock::new(|| {
 /// The parameter that moves the selected locks and libraries to other servers.
 pub(crate) const DEPLOYMENT: &str = "deployment";
 
+/// Defines the parameter [`DEPLOYMENT`]. Its first choice is `default`, so a value above 0 selects a deployment.
 fn deployment() -> KnownParameter {
-    let names = catalogue::deployments().into_iter().map(|it| it.name);
+    let names = catalogue::deployments().into_iter().map(|deployment| deployment.name);
     let words = Vec::from_iter(["default"].into_iter().chain(names)).leak();
     let setting = Setting::choice(DEPLOYMENT, words, "servers on which a Redis or JDBC client runs");
     of_setting(&setting.with_detail(
@@ -119,7 +121,7 @@ pub fn all_known() -> Vec<&'static KnownParameter> {
     static INSTALLED: Mutex<Vec<&KnownParameter>> = Mutex::new(Vec::new());
     let mut installed = INSTALLED.lock().unwrap_or_else(PoisonError::into_inner);
     for family in catalogue::families().filter(|family| !catalogue::is_built_in(family)) {
-        for setting in family.settings.iter().filter(|it| catalogue::is_addressable(it)) {
+        for setting in family.settings.iter().filter(|setting| catalogue::is_addressable(setting)) {
             if builtin().chain(installed.iter().copied()).all(|known| known.name != setting.name) {
                 installed.push(Box::leak(Box::new(of_family(family, setting))));
             }
@@ -140,7 +142,7 @@ fn of_family(family: &'static Family, setting: &Setting) -> KnownParameter {
 /// Returns a setting's own details, followed by what the table of its system says.
 fn detail(setting: &Setting) -> &'static str {
     let Some(advice) = advice::on(setting) else { return setting.detail };
-    let own = Some(setting.detail).filter(|it| !it.is_empty()).map(str::to_owned);
+    let own = (!setting.detail.is_empty()).then(|| setting.detail.to_owned());
     Vec::from_iter(own.into_iter().chain(advice.sentences())).join(" ").leak()
 }
 
@@ -170,6 +172,7 @@ const fn from(low: i64, high: i64) -> Span {
 
 const MS: i64 = 1_000_000;
 
+/// The parameters of every run, whatever its lock.
 const COMMON: &[KnownParameter] = &[
     KnownParameter {
         name: "clients",

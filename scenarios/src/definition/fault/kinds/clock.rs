@@ -1,4 +1,4 @@
-//! Clock faults.
+//! The clock faults in the table of fault kinds: their names, keys and descriptions. `sim` implements them.
 
 use fencepost_sim::fault::FaultKind;
 

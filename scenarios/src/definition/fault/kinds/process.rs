@@ -1,4 +1,4 @@
-//! Process and host faults.
+//! The process and host faults in the table of fault kinds: their names, keys and descriptions. `sim` implements them.
 
 use fencepost_sim::fault::{FaultKind, PauseCause};
 

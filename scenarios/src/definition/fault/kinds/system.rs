@@ -1,4 +1,5 @@
-//! The faults that the models declare for their own systems.
+//! The entries in the table of fault kinds for the faults that only one system has, such as a slot migration in Redis
+//! Cluster. They are built from what the models declare.
 
 use std::sync::LazyLock;
 

@@ -163,21 +163,25 @@ impl Scenario {
 
 /// Returns the built-in scenarios, in display order.
 pub fn all() -> &'static [Builtin] {
-    offered()[0]
+    let [listed, _matrix] = offered();
+    listed
 }
 
-/// Returns [`ALL`] and [`MATRIX`], as the installed locks leave them.
+/// Returns [`ALL`] and [`MATRIX`], without the names that installed custom locks have taken over (see [`prune`]).
 fn offered() -> [&'static [Builtin]; 2] {
     // The catalogue only grows, so the number of installed locks identifies its state.
     static OFFERED: Mutex<(usize, [&[Builtin]; 2])> = Mutex::new((0, [ALL, MATRIX]));
-    let mut offered = OFFERED.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut cache = OFFERED.lock().unwrap_or_else(PoisonError::into_inner);
+    let (cached_for, lists) = &mut *cache;
     let installed = catalogue::installed_locks().count();
-    if offered.0 != installed {
-        let pruned = |it: &Builtin| Some(Builtin { source: prune::pruned(it.source)?.leak(), ..*it });
-        *offered =
-            (installed, [ALL, MATRIX].map(|all| &*Vec::from_iter(all.iter().filter_map(pruned)).leak()));
+    if *cached_for != installed {
+        // The public API hands out `'static` scenarios, so the pruned ones are leaked.
+        let pruned =
+            |builtin: &Builtin| Some(Builtin { source: prune::pruned(builtin.source)?.leak(), ..*builtin });
+        *lists = [ALL, MATRIX].map(|list| &*Vec::from_iter(list.iter().filter_map(pruned)).leak());
+        *cached_for = installed;
     }
-    offered.1
+    *lists
 }
 
 /// Looks up a built-in scenario by name or alias.
@@ -232,12 +236,12 @@ fn suggestion(nearest: &Option<String>) -> String {
     nearest.as_ref().map(|suggestion| format!(": {suggestion}")).unwrap_or_default()
 }
 
-fn ways_on(name: &str) -> String {
+fn unknown_name_hint(name: &str) -> String {
     let path = if Path::new(name).is_file() { format!("./{name}") } else { format!("./{name}.toml") };
     format!("`fencepost list scenarios` shows all; a file needs its path, such as {path}")
 }
 
-fn directory(path: &str) -> LoadError {
+fn directory_error(path: &str) -> LoadError {
     LoadError::Directory { path: path.to_owned(), found: Box::new(Contents::of(Path::new(path))) }
 }
 
@@ -260,11 +264,11 @@ pub fn load(name_or_path: &str) -> Result<Scenario, LoadError> {
     }
     match find(name_or_path) {
         Some(builtin) => Ok(builtin.scenario()?),
-        None if Path::new(name_or_path).is_dir() => Err(directory(name_or_path)),
+        None if Path::new(name_or_path).is_dir() => Err(directory_error(name_or_path)),
         None => Err(LoadError::Unknown {
             name: name_or_path.to_owned(),
             nearest: did_you_mean(name_or_path, all().iter().map(|builtin| builtin.name)),
-            ways_on: ways_on(name_or_path),
+            ways_on: unknown_name_hint(name_or_path),
         }),
     }
 }
@@ -273,7 +277,7 @@ pub fn load(name_or_path: &str) -> Result<Scenario, LoadError> {
 pub(crate) fn read_argument(path: &str) -> Result<(&str, String), LoadError> {
     match path {
         STDIN => Ok(("stdin", read_text("stdin", io::stdin().lock())?)),
-        _ => Ok((path, read_file(path)?.0)),
+        _ => read_file(path).map(|(text, _)| (path, text)),
     }
 }
 
@@ -286,7 +290,7 @@ fn read_file(path: &str) -> Result<(String, bool), LoadError> {
     let file = fs::File::open(path).map_err(unreadable)?;
     let metadata = file.metadata().map_err(unreadable)?;
     if metadata.is_dir() {
-        return Err(directory(path));
+        return Err(directory_error(path));
     }
     Ok((read_text(path, file)?, metadata.is_file()))
 }

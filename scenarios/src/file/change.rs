@@ -1,4 +1,4 @@
-//! A change to a run that a flag of the command line can make.
+//! A change that advice can propose for a run: another setting, fence or lock, each of which a flag can select.
 
 use std::fmt;
 
@@ -27,29 +27,33 @@ pub enum Change {
 impl Change {
     /// Returns `true` if this change has every part of `other`, and more.
     pub(crate) fn extends(&self, other: &Change) -> bool {
-        other.parts().len() < self.parts().len() && other.parts().iter().all(|it| self.parts().contains(it))
+        other.parts().len() < self.parts().len()
+            && other.parts().iter().all(|part| self.parts().contains(part))
     }
 
     /// Returns the changed scenario and row, or `None` if the change is invalid or already in effect.
     pub fn apply(&self, scenario: &Scenario, row: Row) -> Option<(Scenario, Row)> {
-        let (mut changed, mut new) = (scenario.clone(), row);
+        let (mut changed, mut new_row) = (scenario.clone(), row);
         match self {
             Change::Set(name, value) => {
+                // A setting that the lock does not have is no change to it.
                 parameter(scenario, row.lock, name)?;
                 changed.set(&format!("{name}={value}")).ok()?;
             }
-            Change::Fence(fence) => new.fence = *fence,
-            Change::Lock(lock) => new.lock = lock,
-            Change::All(all) => {
-                return all.iter().try_fold((changed, new), |(scenario, row), it| it.apply(&scenario, row));
+            Change::Fence(fence) => new_row.fence = *fence,
+            Change::Lock(lock) => new_row.lock = lock,
+            Change::All(parts) => {
+                return parts
+                    .iter()
+                    .try_fold((changed, new_row), |(scenario, row), part| part.apply(&scenario, row));
             }
         }
         // Accept exactly what the command line accepts.
-        let filter = RowFilter::one(new.lock.name, fence_name(new.fence), new.workload.name);
+        let filter = RowFilter::one(new_row.lock.name, fence_name(new_row.fence), new_row.workload.name);
         Selection::of(&changed, &filter).ok()?;
         let is_same =
-            new == row && changed.parameters_of(row.lock).same_values(scenario.parameters_of(row.lock));
-        (!is_same).then_some((changed, new))
+            new_row == row && changed.parameters_of(row.lock).same_values(scenario.parameters_of(row.lock));
+        (!is_same).then_some((changed, new_row))
     }
 
     /// Returns a sort key by effort: a setting is smaller than a fence, and a fence than another lock.

@@ -96,15 +96,19 @@ impl ScenarioError {
     /// Renders the diagnostics, optionally with ANSI colours.
     pub fn render(&self, colour: bool) -> String {
         let renderer = if colour { Renderer::styled() } else { Renderer::plain() }.term_width(WIDTH);
-        let mut parts: Vec<String> =
-            self.problems.iter().take(SHOWN_MAX).map(|problem| self.part(&renderer, problem)).collect();
+        let mut parts: Vec<String> = self
+            .problems
+            .iter()
+            .take(SHOWN_MAX)
+            .map(|problem| self.render_problem(&renderer, problem))
+            .collect();
         if self.problems.len() > SHOWN_MAX {
             parts.push(format!("… and {} more", self.problems.len() - SHOWN_MAX));
         }
         parts.join("\n\n")
     }
 
-    fn part(&self, renderer: &Renderer, problem: &Problem) -> String {
+    fn render_problem(&self, renderer: &Renderer, problem: &Problem) -> String {
         let mark = AnnotationKind::Primary.span(problem.at.clone()).label(problem.label.as_deref());
         let snippet = Snippet::source(&self.source).path(&self.label).annotation(mark);
         let mut group = Level::ERROR.primary_title(&problem.message).element(snippet);

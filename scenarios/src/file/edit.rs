@@ -13,11 +13,13 @@ pub(super) fn with(text: &str, parameter: &Parameter) -> String {
 /// Replaces the value of a parameter in every setup that sets it.
 fn with_setup_parameters(text: &str, key: &str, literal: &str) -> String {
     let document = DeTable::parse(text).expect("the text has already been parsed");
-    let setups = document.get_ref().get("setups").and_then(|it| it.get_ref().as_array());
+    let setups = document.get_ref().get("setups").and_then(|setups| setups.get_ref().as_array());
     let mut edited = text.to_owned();
     // Back to front, so that earlier spans stay valid.
     for setup in setups.iter().flat_map(|setups| setups.iter().rev()) {
-        if let Some(value) = setup.get_ref().get("parameters").and_then(|it| it.get_ref().get(key)) {
+        if let Some(value) =
+            setup.get_ref().get("parameters").and_then(|parameters| parameters.get_ref().get(key))
+        {
             edited.replace_range(value.span(), literal);
         }
     }

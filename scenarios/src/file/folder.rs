@@ -40,7 +40,7 @@ impl Contents {
         for path in entries(directory) {
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
             if path.is_dir() {
-                let holds_some = entries(&path).iter().any(|it| is_run(it) || summary(it).is_some());
+                let holds_some = entries(&path).iter().any(|entry| is_run(entry) || summary(entry).is_some());
                 if holds_some {
                     contents.directories.push(path);
                 } else {
@@ -71,19 +71,22 @@ pub struct Unreadable {
 /// # Errors
 /// [`Unreadable`] names the directory that cannot be read.
 pub fn files_below(directory: &Path) -> Result<Vec<PathBuf>, Unreadable> {
-    Ok(walk(directory)?.0)
+    let (files, _skipped) = walk(directory)?;
+    Ok(files)
 }
 
 /// Returns the hidden and linked directories in which [`files_below`] misses a file that `is_wanted`, sorted by path.
 pub fn skipped_below(directory: &Path, is_wanted: impl Fn(&Path) -> bool) -> Vec<PathBuf> {
     let (files, mut skipped) = walk(directory).unwrap_or_default();
     // A link such as Jepsen's `latest` leads only to files that were found by another path.
-    let found = LazyCell::new(|| BTreeSet::from_iter(files.iter().filter_map(|it| it.canonicalize().ok())));
+    let found =
+        LazyCell::new(|| BTreeSet::from_iter(files.iter().filter_map(|file| file.canonicalize().ok())));
     let is_missed = |file: &PathBuf| {
-        file.is_file() && is_wanted(file) && file.canonicalize().is_ok_and(|it| !found.contains(&it))
+        file.is_file() && is_wanted(file) && file.canonicalize().is_ok_and(|real| !found.contains(&real))
     };
-    skipped
-        .retain(|it| !it.ends_with(".git") && files_below(it).map_or(true, |all| all.iter().any(is_missed)));
+    // A directory that cannot be read may hold such a file too.
+    let may_hide_file = |path: &Path| files_below(path).map_or(true, |files| files.iter().any(is_missed));
+    skipped.retain(|path| !path.ends_with(".git") && may_hide_file(path));
     skipped.sort();
     skipped
 }
@@ -123,6 +126,7 @@ fn entries(directory: &Path) -> Vec<PathBuf> {
     paths
 }
 
+/// Returns `true` for the file that marks a directory as a saved run.
 fn is_run(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name == "run.json")
 }
@@ -130,8 +134,12 @@ fn is_run(path: &Path) -> bool {
 /// Returns the title or error of a scenario file, or `None` for any other file.
 fn summary(path: &Path) -> Option<String> {
     let is_toml = path.extension().is_some_and(|extension| extension == "toml");
-    let is_small = path.metadata().is_ok_and(|it| it.is_file() && it.len() <= FILE_BYTES_MAX);
-    let text = if is_toml && is_small { fs::read_to_string(path).ok()? } else { return None };
+    let is_small =
+        path.metadata().is_ok_and(|metadata| metadata.is_file() && metadata.len() <= FILE_BYTES_MAX);
+    if !is_toml || !is_small {
+        return None;
+    }
+    let text = fs::read_to_string(path).ok()?;
     match Scenario::parse("", "", &text) {
         Ok(scenario) => Some(scenario.title()),
         Err(_) if super::read::is_design(&text) => Some("(a design file)".to_owned()),
@@ -208,8 +216,9 @@ pub fn is_path(name_or_path: &str) -> bool {
     name_or_path.contains(std::path::is_separator) || name_or_path.ends_with(".toml")
 }
 
-fn more(all: usize) -> String {
-    match all.saturating_sub(SHOWN_MAX) {
+/// Returns the line that counts the entries which a list of `total` leaves out, or nothing if it shows all.
+fn more(total: usize) -> String {
+    match total.saturating_sub(SHOWN_MAX) {
         0 => String::new(),
         rest => format!("\n  … and {rest} more"),
     }

@@ -12,6 +12,7 @@ use crate::syntax::shell::{STDIN, quoted};
 /// The name and version of the format.
 pub(crate) const FORMAT: &str = "fencepost.job/1";
 
+/// The key `format`. Only its name and its example are used.
 const FORMAT_KEY: Key = key("format", Value::Line, Absent::Means(""), "", "\"fencepost.job/1\"");
 
 impl Job {
@@ -40,6 +41,7 @@ impl Job {
         let line = |(setting, key): (Setting, &str)| {
             let mut values = Vec::from_iter(self.values(setting).into_iter().map(toml::Value::String));
             let value = if values.len() > 1 { toml::Value::Array(values) } else { values.pop()? };
+            // A switch has a value only if it is on.
             let value = if setting.is_switch() { true.into() } else { value };
             Some(format!("{key} = {value}\n"))
         };
@@ -80,12 +82,13 @@ fn unquoted(setting: Setting, value: &DeValue<'_>) -> Option<String> {
     }
 }
 
+/// Reads every setting of a job file. The result is valid only if `reader` has no problems afterwards.
 fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Job {
-    let names = [FORMAT_KEY.name].into_iter().chain(Setting::KEYS.map(|it| it.1));
+    let names = [FORMAT_KEY.name].into_iter().chain(Setting::KEYS.map(|(_, name)| name));
     let (mut file, mut job) = (Section::new("a job file", names, table, 0..0), Job::default());
     let format = file.take(&FORMAT_KEY);
-    if format.as_ref().is_none_or(|it| it.value.as_str() != Some(FORMAT)) {
-        let problem = Problem::new(format.map_or(0..0, |it| it.at), "this is not a job file");
+    if format.as_ref().is_none_or(|entry| entry.value.as_str() != Some(FORMAT)) {
+        let problem = Problem::new(format.map_or(0..0, |entry| entry.at), "this is not a job file");
         let help =
             "`fencepost audit --job COMMAND --print` prints one; a design file goes to `fencepost review`";
         reader.report(problem.label(format!("expected `{}`", FORMAT_KEY.line())).help(help));
@@ -107,10 +110,12 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Job {
         }
         let pieces = match entry.value {
             DeValue::Array(_) if setting.is_list() => reader.pieces(&entry, "a string"),
-            _ if setting.is_switch() => reader.string(&entry, "true or false").map(|it| vec![it]),
-            _ => reader.string(&entry, "a string in quotes").map(|it| vec![it]),
+            _ if setting.is_switch() => reader.string(&entry, "true or false").map(|piece| vec![piece]),
+            _ => reader.string(&entry, "a string in quotes").map(|piece| vec![piece]),
         };
-        pieces.into_iter().flatten().for_each(|piece| set(reader, piece.text, piece.at));
+        for piece in pieces.into_iter().flatten() {
+            set(reader, piece.text, piece.at);
+        }
     }
     file.finish(reader);
     job

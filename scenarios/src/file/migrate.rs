@@ -1,6 +1,8 @@
 //! Keeps a file's custom parameter when a later version predefines one of the same name.
 //!
-//! A fault must refer to every custom parameter, which distinguishes it from the predefined one.
+//! Suppose that a file declares `x` under `[parameters]` and uses `"$x"` in a fault, and that a later version adds a
+//! setting `x`. The file's value must not start to configure the lock, so before the text is parsed, `x` becomes
+//! `custom-x`. A fault must refer to every custom parameter, which distinguishes it from the predefined one.
 
 use std::borrow::Cow;
 use std::slice;
@@ -26,52 +28,64 @@ const RELEASED: &str = "\
     redis_turnover redis_version redlock_servers redlock_timeout renewals restart retry retry_writes \
     sentinel_down_after sentinel_failover_timeout tick_every timeout work zookeeper_fsync \
     zookeeper_servers";
+/// The prefix of a renamed custom parameter.
 const PREFIX: &str = "custom-";
 
 /// Prefixes the name of each such custom parameter, in its definition and in all references.
 pub(super) fn rename_collisions(text: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(text);
-    // The setting of a custom lock had its name when the file was written.
-    for name in builtin().map(|it| it.name).filter(|name| was_free(name)) {
+    // Only built-in names can collide: the setting of a custom lock had its name when the file was written.
+    for name in builtin().map(|known| known.name).filter(|name| was_free(name)) {
         let Some(defined_at) = custom_definition(&text, name) else { continue };
         let mut positions: Vec<usize> =
             ['$', '{'].iter().flat_map(|sigil| references(&text, *sigil, name)).collect();
         positions.push(defined_at);
         positions.sort_unstable();
         positions.dedup();
-        positions.into_iter().rev().for_each(|at| text.to_mut().insert_str(at, PREFIX));
+        // Back to front, so that earlier positions stay valid.
+        for at in positions.into_iter().rev() {
+            text.to_mut().insert_str(at, PREFIX);
+        }
     }
     text
 }
 
 /// Returns the name of the parameter that `--set name=…` addresses.
 pub(super) fn current_name<'a>(parameters: &Parameters, name: &'a str) -> Cow<'a, str> {
-    let renamed = was_free(name).then(|| format!("{PREFIX}{name}"));
-    renamed.filter(|it| parameters.get(it).is_some()).map_or(name.into(), Cow::Owned)
+    let renamed = format!("{PREFIX}{name}");
+    if was_free(name) && parameters.get(&renamed).is_some() { renamed.into() } else { name.into() }
 }
 
 /// Returns `true` if a value for the predefined parameter `name` could turn it into a custom one.
 pub(super) fn may_rename(text: &str, name: &str) -> bool {
-    was_free(name) && builtin().any(|it| it.name == name) && !references(text, '$', name).is_empty()
+    was_free(name) && builtin().any(|known| known.name == name) && !references(text, '$', name).is_empty()
 }
 
+/// Returns `true` if the release did not predefine `name`, so that a file may use it for a custom parameter.
 fn was_free(name: &str) -> bool {
-    RELEASED.split(' ').all(|it| it != name)
+    RELEASED.split(' ').all(|released| released != name)
 }
 
 /// Returns the position of `name` under `[parameters]`, if a fault refers to it and the file can be an older one.
 fn custom_definition(text: &str, name: &str) -> Option<usize> {
-    references(text, '$', name).first()?;
+    // This test of the text spares most files the parsing.
+    if references(text, '$', name).is_empty() {
+        return None;
+    }
     let file = DeTable::parse(text).ok()?.into_inner();
-    file.get(keys::FAULTS.name).filter(|faults| refers_to(faults.get_ref(), name))?;
+    if !refers_to(file.get(keys::FAULTS.name)?.get_ref(), name) {
+        return None;
+    }
     let (key, _) = file.get(keys::PARAMETERS.name)?.get_ref().as_table()?.get_key_value(name)?;
-    Some(key.span().start + text[key.span()].find(name)?).filter(|_| !means_recent_setting(&file, name))
+    // The span of a quoted key includes its quotes.
+    let position = key.span().start + text[key.span()].find(name)?;
+    (!means_recent_setting(&file, name)).then_some(position)
 }
 
-/// Returns `true` if `name` is a setting of recent families only, and the file selects such a family. No release could
-/// read that file, so it means the setting.
+/// Returns `true` if `name` is a setting only of families that are newer than the release, and the file selects such
+/// a family or a deployment. No release could read that file, so it means the setting.
 fn means_recent_setting(file: &DeTable<'_>, name: &str) -> bool {
-    let declares = |lock: &&LockInfo| lock.family.settings.iter().any(|it| it.name == name);
+    let declares = |lock: &&LockInfo| lock.family.settings.iter().any(|setting| setting.name == name);
     let is_recent =
         |lock: &LockInfo| catalogue::is_built_in(lock.family) && catalogue::is_recent(lock.family);
     let owners: Vec<_> = catalogue::built_in_locks().filter(declares).collect();
@@ -82,22 +96,27 @@ fn means_recent_setting(file: &DeTable<'_>, name: &str) -> bool {
     let lists = setups.map(|setup| setup.get(FOR_LOCK.name)).chain([file.get(keys::LOCKS.name)]);
     let mut locks = lists.flat_map(items).filter_map(DeValue::as_str).flat_map(locks_named);
     // A custom parameter is a number, whereas the choice of a deployment is a word.
-    let deployment = file.get(keys::PARAMETERS.name).and_then(|it| it.get_ref().get(DEPLOYMENT));
+    let deployment =
+        file.get(keys::PARAMETERS.name).and_then(|parameters| parameters.get_ref().get(DEPLOYMENT));
     let is_word = |text: &str| text.starts_with(char::is_alphabetic);
-    locks.any(is_recent) || deployment.and_then(|it| it.get_ref().as_str()).is_some_and(is_word)
+    locks.any(is_recent) || deployment.and_then(|value| value.get_ref().as_str()).is_some_and(is_word)
 }
 
 /// Returns the items of a list, or else the value itself.
 fn items<'v, 't>(value: Option<&'v Spanned<DeValue<'t>>>) -> impl Iterator<Item = &'v DeValue<'t>> {
-    let all = value.map(|it| it.get_ref().as_array().map_or(slice::from_ref(it), |list| &list[..]));
+    let all = value.map(|value| match value.get_ref().as_array() {
+        Some(list) => &list[..],
+        None => slice::from_ref(value),
+    });
     all.into_iter().flatten().map(Spanned::get_ref)
 }
 
+/// Returns `true` if a string anywhere in `value` contains `$name`.
 fn refers_to(value: &DeValue<'_>, name: &str) -> bool {
     match value {
         DeValue::String(text) => !references(text, '$', name).is_empty(),
-        DeValue::Array(items) => items.iter().any(|it| refers_to(it.get_ref(), name)),
-        DeValue::Table(table) => table.values().any(|it| refers_to(it.get_ref(), name)),
+        DeValue::Array(items) => items.iter().any(|element| refers_to(element.get_ref(), name)),
+        DeValue::Table(table) => table.values().any(|value| refers_to(value.get_ref(), name)),
         _ => false,
     }
 }

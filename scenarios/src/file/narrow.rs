@@ -56,10 +56,11 @@ impl Scenario {
         let text = file.to_string();
         let read = Scenario::parse(&self.name, &self.label, &text);
         let read = read.map_err(|error| NarrowError::Unfit(Box::new(error)))?;
-        // If the first lock lacks the first workload, the file lists its workloads in another order.
+        // The rows are compared as sets: if the first lock lacks the first workload, the file lists its workloads in
+        // another order.
         let all = Selection::all(&read).rows;
         assert!(
-            all.len() == selection.rows.len() && all.iter().all(|it| selection.rows.contains(it)),
+            all.len() == selection.rows.len() && all.iter().all(|row| selection.rows.contains(row)),
             "{text}"
         );
         Ok(text)
@@ -73,6 +74,7 @@ fn as_written(scenario: &Scenario, row: Row) -> Vec<Row> {
     if rows.is_empty() { vec![row] } else { rows }
 }
 
+/// Rewrites `locks`, `workloads` and `fences` where `rows` differ from the file's, and drops a focus on a removed row.
 fn set_rows(scenario: &Scenario, file: &mut DocumentMut, wanted: &RowFilter, rows: &[Row]) {
     let locks: Vec<&LockInfo> = distinct(rows.iter().map(|row| row.lock));
     if locks != scenario.locks {
@@ -84,6 +86,7 @@ fn set_rows(scenario: &Scenario, file: &mut DocumentMut, wanted: &RowFilter, row
     }
     let fences = distinct(rows.iter().map(|row| row.fence));
     let is_listed = scenario.fences.as_ref().is_some_and(|listed| *listed == fences);
+    // A file without `fences` keeps its default, unless the filter names some.
     if !is_listed && (scenario.fences.is_some() || !wanted.fences.is_empty()) {
         set_names(file, "fences", fences.iter().map(|fence| fence_name(*fence)));
     }
@@ -108,12 +111,12 @@ fn set(file: &mut DocumentMut, key: &str, mut value: Value) {
     file[key] = Item::Value(value);
 }
 
+/// Rewrites `seeds` so that each selected row keeps its number of seeds, and no removed lock is named.
 fn set_seeds(scenario: &Scenario, file: &mut DocumentMut, selection: &Selection, written: &[Row]) {
-    if selection.rows.iter().all(|(row, seeds)| *seeds == scenario.seeds.of(row.lock)) {
-        let runs = |name: &str| written.iter().any(|row| row.lock.name == name);
-        if scenario.seeds.per_lock.iter().all(|(lock, _)| runs(lock.name)) {
-            return;
-        }
+    let keeps_counts = selection.rows.iter().all(|(row, seeds)| *seeds == scenario.seeds.of(row.lock));
+    let still_runs = |lock: &LockInfo| written.iter().any(|row| row.lock.name == lock.name);
+    if keeps_counts && scenario.seeds.per_lock.iter().all(|(lock, _)| still_runs(lock)) {
+        return;
     }
     let counts = distinct(selection.rows.iter().map(|(_, seeds)| *seeds));
     if let [seeds] = counts[..] {
@@ -148,7 +151,8 @@ fn set_seeds(scenario: &Scenario, file: &mut DocumentMut, selection: &Selection,
 fn keep_expectations(scenario: &Scenario, file: &mut DocumentMut, rows: &[Row], written: &[Row]) {
     let own = scenario.rows();
     let left: Vec<Row> = rows.iter().copied().filter(|row| own.contains(row)).collect();
-    let selects_any = |it: &Expectation| left.iter().any(|row| scenario.selects(it, *row));
+    let selects_any = |expectation: &Expectation| left.iter().any(|row| scenario.selects(expectation, *row));
+    // The tables of the file are in the order of `scenario.expectations`.
     let mut kept = scenario.expectations.iter().map(selects_any);
     let mut is_kept = || kept.next().unwrap_or(false);
     let is_empty = match file.get_mut("expect") {
@@ -170,6 +174,7 @@ fn keep_expectations(scenario: &Scenario, file: &mut DocumentMut, rows: &[Row], 
     }
 }
 
+/// Removes from the lists in an expectation's selector each name that none of `rows` has.
 fn keep_names(section: &mut dyn TableLike, rows: &[Row]) {
     let mut keep = |key: &str, runs: &dyn Fn(&str, &Row) -> bool| {
         let Some(names) = section.get_mut(key).and_then(Item::as_array_mut) else { return };
@@ -180,6 +185,6 @@ fn keep_names(section: &mut dyn TableLike, rows: &[Row]) {
         }
     };
     keep("lock", &|name, row| covered_by(name)(row.lock));
-    keep("fence", &|name, row| fencepost_models::catalogue::fence(name) == Some(row.fence));
+    keep("fence", &|name, row| catalogue::fence(name) == Some(row.fence));
     keep("workload", &|name, row| row.workload.name == name);
 }

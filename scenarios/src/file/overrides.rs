@@ -101,24 +101,26 @@ impl Scenario {
         Ok(())
     }
 
-    /// Returns the scenario with an override whose parameter `read`, the same scenario as parsed, may have renamed.
+    /// Applies an override, given `read`, the result of parsing the text with that override. The parser may have
+    /// renamed the parameter (see [`migrate`]).
     fn with_renamed(&self, read: Scenario, parameter: Parameter) -> Scenario {
         let Scenario { text, parameters, faults, setups, .. } = read;
         let name = migrate::current_name(&parameters, &parameter.name).into_owned();
         let renamed = Scenario { text, parameters, faults, setups, ..self.clone() };
         // The parser takes every value for the file's own, so the earlier overrides are applied again.
         let overrides = self.overrides.iter().cloned().chain([Parameter { name, ..parameter }]);
-        overrides.fold(renamed, |scenario, it| scenario.with_override(&it))
+        overrides.fold(renamed, |scenario, parameter| scenario.with_override(&parameter))
     }
 
     /// Overrides a parameter as `--set` would, so that the command which replays a run can repeat it.
     pub(crate) fn set_to(&mut self, name: &str, value: Span) -> Result<(), SetError> {
-        let kind = self.parameters.get(name).map_or(Kind::Integer, |it| it.kind);
+        let kind = self.parameters.get(name).map_or(Kind::Integer, |parameter| parameter.kind);
         self.set(&format!("{name}={}", value.written(kind)))
     }
 
     /// Returns `true` if any parameter differs from its value in the file.
     pub fn is_modified(&self) -> bool {
+        // Setting a parameter even to its general default is a change if a lock would have had another value.
         let replaces_own_default = |name: &String| {
             !self.original.is_given(name)
                 && self.locks.iter().any(|lock| scales(name) || has_own_default(lock, name))
@@ -130,7 +132,8 @@ impl Scenario {
 
     /// Returns the text of the file with overrides applied. Parsing it yields this scenario.
     pub fn source_with_overrides(&self) -> &str {
-        let edited = || self.overrides.iter().fold(self.text.clone(), |text, it| edit::with(&text, it));
+        let edited =
+            || self.overrides.iter().fold(self.text.clone(), |text, parameter| edit::with(&text, parameter));
         self.edited_text.get_or_init(edited)
     }
 }

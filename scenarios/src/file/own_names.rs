@@ -19,41 +19,51 @@ pub use literal::as_literal;
 /// The words that builders and command lines put before the name of a setting.
 const PREFIXES: [&str; 4] = ["with", "set", "leaderelect", "leaderelection"];
 
+/// The values with which code leaves a setting unset.
+const UNSET_VALUES: [&str; 4] = ["none", "null", "nil", "-1"];
+
 /// Returns the `key=value` overrides that a library's setting stands for, or `None` if no lock has one of this name.
 ///
 /// # Errors
 /// A message, if the value is not one that the setting takes, or if the libraries disagree on its meaning.
 pub fn translate(locks: &[&'static LockInfo], key: &str, value: &str) -> Option<Result<Vec<String>, String>> {
+    // The value may have been pasted from source code, with its quotes and the end of its statement.
     let value = value.trim().trim_end_matches([',', ';']).trim_matches(['"', '\'']);
     // A parameter of the same name takes precedence, with every value that it accepts.
     if known(key).is_some() && quantity::parse(Kind::Duration, value).is_ok() {
         return None;
     }
-    let flags = |(lock, own): (&LockInfo, &OwnName)| {
-        if !matches!(own.notation, Notation::Unmodelled(_))
-            && ["none", "null", "nil", "-1"].contains(&&*value.to_lowercase())
-        {
-            return Err(without(lock, own, key));
+    let mut readings = Vec::new();
+    for (lock, own) in settings_named(locks, key) {
+        match overrides_for(lock, own, key, value) {
+            Ok(flags) => readings.push(flags),
+            Err(message) => return Some(Err(message)),
         }
-        let flag = format!("{}={}", own.parameter, value::converted(own, key, value)?);
-        let implied = own.implies.map(|(name, value)| format!("{name}={value}"));
-        Ok(Vec::from_iter([flag].into_iter().chain(implied)))
-    };
-    let readings = settings_named(locks, key).map(flags).collect::<Result<Vec<_>, _>>().map(distinct);
-    match readings.as_deref() {
-        // Our own names take the same source code, but fix no unit for a bare number.
-        Ok([]) => {
+    }
+    match distinct(readings).as_slice() {
+        // No library has this name. Fencepost's own parameters accept source code too, but not a number without a unit.
+        [] => {
             known(key).filter(|parameter| parameter.kind == Kind::Duration)?;
             let span = source_code::duration(value, None).ok()?;
             Some(Ok(vec![format!("{key}={}", span.written(Kind::Duration))]))
         }
-        Ok([flags]) => Some(Ok(flags.clone())),
-        Ok([first, second, ..]) => Some(Err(format!(
+        [flags] => Some(Ok(flags.clone())),
+        [first, second, ..] => Some(Err(format!(
             "the libraries read this differently, as {} and as {}\nset the one that you mean instead",
             first[0], second[0]
         ))),
-        Err(message) => Some(Err(message.clone())),
     }
+}
+
+/// Returns the overrides that one lock's setting stands for: that of its parameter, and then any that it implies.
+fn overrides_for(lock: &LockInfo, own: &OwnName, key: &str, value: &str) -> Result<Vec<String>, String> {
+    let is_modelled = !matches!(own.notation, Notation::Unmodelled(_));
+    if is_modelled && UNSET_VALUES.contains(&&*value.to_lowercase()) {
+        return Err(how_to_unset(lock, own, key));
+    }
+    let flag = format!("{}={}", own.parameter, value::converted(own, key, value)?);
+    let implied = own.implies.map(|(name, value)| format!("{name}={value}"));
+    Ok(Vec::from_iter([flag].into_iter().chain(implied)))
 }
 
 /// Returns `true` if `key` names a library's default, such as `defaultLockAtMostFor`, and one of `keys` replaces it.
@@ -77,10 +87,10 @@ fn settings_named<'a>(
     locks.iter().filter_map(move |lock| Some((*lock, lock.own_names().iter().find(is_named)?)))
 }
 
-/// Says how to state that a setting is not passed.
-fn without(lock: &LockInfo, own: &OwnName, key: &str) -> String {
-    let is_sibling = |it: &&Library| Library::of(lock).is_some_and(|own| own.source == it.source);
-    let endless = libraries().iter().filter(is_sibling).find(|it| !has_lease(&it.lock));
+/// Returns the error for one of the [`UNSET_VALUES`]. For a lease, it names the variant of the library that has none.
+fn how_to_unset(lock: &LockInfo, own: &OwnName, key: &str) -> String {
+    let is_sibling = |library: &&Library| Library::of(lock).is_some_and(|own| own.source == library.source);
+    let endless = libraries().iter().filter(is_sibling).find(|library| !has_lease(&library.lock));
     match endless.filter(|_| own.parameter == "lease") {
         Some(library) => format!(
             "a lock without {key} never expires: leave it out, and select the library {}",
@@ -90,43 +100,55 @@ fn without(lock: &LockInfo, own: &OwnName, key: &str) -> String {
     }
 }
 
-/// Ignores case and separators, so that one name serves code, YAML and flags.
+/// Returns `true` if `key` spells `name`. Case, separators and [`PREFIXES`] are ignored, so that one name serves code,
+/// YAML and flags.
 fn is_spelling_of(key: &str, name: &str) -> bool {
-    let bare = |text: &str| {
+    let forms = |text: &str| {
         let folded = text.to_lowercase().replace(['-', '_', '.'], "");
-        let rests = PREFIXES.iter().filter_map(|prefix| folded.strip_prefix(prefix));
-        Vec::from_iter(rests.chain([&*folded]).map(str::to_owned))
+        let unprefixed = PREFIXES.iter().filter_map(|prefix| folded.strip_prefix(prefix));
+        Vec::from_iter(unprefixed.chain([&*folded]).map(str::to_owned))
     };
-    bare(key).iter().any(|it| bare(name).contains(it))
+    forms(key).iter().any(|form| forms(name).contains(form))
 }
 
 /// Returns the name that a lock's users know a parameter by.
 pub fn own_name(lock: &LockInfo, parameter: &str) -> Option<&'static str> {
-    lock.own_names().iter().find(|it| it.parameter == parameter).map(|it| it.name)
+    lock.own_names().iter().find(|own| own.parameter == parameter).map(|own| own.name)
 }
 
 /// Returns the reply to an unknown name: the nearest one, and the few that most designs with these locks set.
 pub fn settings_for(locks: &[&'static LockInfo], unknown: &str) -> String {
-    let of_lock = |lock: &&'static LockInfo| {
-        let general = has_lease(lock).then_some("lease").into_iter().chain(["work", "clients"]);
-        let modelled = lock.own_names().iter().filter(|it| !matches!(it.notation, Notation::Unmodelled(_)));
-        // The ways to schedule a job set one parameter, but are not synonyms.
-        let own = modelled.filter(|own| !own.name.ends_with("String")).map(|own| match own.parameter {
+    let usual = distinct(locks.iter().flat_map(|lock| usual_settings(lock)));
+    let applies =
+        |parameter: &&'static KnownParameter| locks.iter().any(|lock| parameter.is_set_by(lock.family));
+    let all = all_known().into_iter().filter(applies).map(|parameter| parameter.name);
+    let nearest = did_you_mean(unknown, usual.iter().copied().chain(all))
+        .map(|suggestion| suggestion + "\n")
+        .unwrap_or_default();
+    format!("{nearest}the usual settings are {}\n`fencepost list parameters` shows all", usual.join(", "))
+}
+
+/// Returns the settings that most designs with this lock set, by the library's own names where it has any.
+fn usual_settings(lock: &'static LockInfo) -> Vec<&'static str> {
+    let mut names = Vec::new();
+    for own in lock.own_names() {
+        // A name such as `fixedRateString` only repeats `fixedRate`.
+        if matches!(own.notation, Notation::Unmodelled(_)) || own.name.ends_with("String") {
+            continue;
+        }
+        names.push(match own.parameter {
+            // The ways to schedule a job set one parameter, but are not synonyms.
             "tick_every" => own.name,
             parameter => own_name(lock, parameter).unwrap_or(own.name),
         });
-        let is_decisive = |name: &&str| {
-            lock.profile().decisive_settings.contains(name) || lock.profile().expiry_setting == Some(name)
-        };
-        let server = lock.family.settings.iter().map(|it| it.name).filter(is_decisive);
-        Vec::from_iter(own.chain(general.chain(server).filter(|it| own_name(lock, it).is_none())))
+    }
+    let general = has_lease(lock).then_some("lease").into_iter().chain(["work", "clients"]);
+    let is_decisive = |name: &&str| {
+        lock.profile().decisive_settings.contains(name) || lock.profile().expiry_setting == Some(name)
     };
-    let usual = distinct(locks.iter().flat_map(of_lock));
-    let applies = |it: &&'static KnownParameter| locks.iter().any(|lock| it.is_set_by(lock.family));
-    let all = all_known().into_iter().filter(applies).map(|it| it.name);
-    let nearest =
-        did_you_mean(unknown, usual.iter().copied().chain(all)).map(|it| it + "\n").unwrap_or_default();
-    format!("{nearest}the usual settings are {}\n`fencepost list parameters` shows all", usual.join(", "))
+    let of_server = lock.family.settings.iter().map(|setting| setting.name).filter(is_decisive);
+    names.extend(general.chain(of_server).filter(|parameter| own_name(lock, parameter).is_none()));
+    names
 }
 
 #[cfg(test)]
@@ -139,7 +161,7 @@ mod tests {
 
     fn translated(library: &str, flag: &str) -> Option<Result<String, String>> {
         let (key, value) = flag.split_once('=').unwrap();
-        Some(translate(&[catalogue::lock(library).unwrap()], key, value)?.map(|it| it.join(" ")))
+        Some(translate(&[catalogue::lock(library).unwrap()], key, value)?.map(|flags| flags.join(" ")))
     }
 
     #[test]
@@ -173,7 +195,7 @@ mod tests {
             ("shedlock-jdbc", "cron=\"0 */15 * * * *\"", "tick_every=15min schedule=cron"),
         ] {
             assert_eq!(translated(library, flag), Some(Ok(expected.to_owned())), "{flag}");
-            expected.split(' ').for_each(|it| Design::defaults().set(it).unwrap());
+            expected.split(' ').for_each(|flag| Design::defaults().set(flag).unwrap());
         }
     }
 
@@ -250,7 +272,8 @@ mod tests {
         for library in catalogue::placed_libraries() {
             assert!(own_name(&library.lock, "lease").is_some(), "{}", library.lock.name);
             for own in library.lock.own_names() {
-                let is_set = known(own.parameter).is_some_and(|it| it.is_set_by(library.lock.family));
+                let is_set =
+                    known(own.parameter).is_some_and(|parameter| parameter.is_set_by(library.lock.family));
                 assert_ne!(is_set, matches!(own.notation, Notation::Unmodelled(_)), "{own:?}");
                 assert!(known(own.name).is_none(), "{own:?}");
             }

@@ -14,8 +14,11 @@ use crate::syntax::lock_names::locks_named;
 /// Returns the remaining text, or `None` if no lock remains.
 pub(super) fn pruned(text: &str) -> Option<String> {
     let mut file: DocumentMut = text.parse().ok()?;
-    retain(file.get_mut(LOCKS.name)?, is_built_in).then_some(())?;
-    let is_offered = |sets: &str| !sets.split([' ', '=']).any(catalogue::is_taken_over);
+    if !retain(file.get_mut(LOCKS.name)?, is_built_in) {
+        return None;
+    }
+    // A variant such as `lease=5s work=1s` stays only if none of its parameters is taken over.
+    let is_offered = |variant: &str| !variant.split([' ', '=']).any(catalogue::is_taken_over);
     for (key, keeps) in [(CONTROLS.name, is_built_in as fn(&str) -> bool), (ALSO_WITH.name, is_offered)] {
         if file.get_mut(key).is_some_and(|list| !retain(list, keeps)) {
             file.remove(key);
@@ -32,6 +35,7 @@ pub(super) fn pruned(text: &str) -> Option<String> {
             }
             table.get_mut(FOR_LOCK.name).is_none_or(|locks| retain(locks, is_built_in))
         };
+        // `retain` cannot edit a table, so all are edited first.
         let mut kept = tables.iter_mut().map(keeps).collect::<Vec<_>>().into_iter();
         tables.retain(|_| kept.next() == Some(true));
     }
@@ -41,7 +45,7 @@ pub(super) fn pruned(text: &str) -> Option<String> {
 /// Replaces with their values the parameters that are taken over, and the custom ones to which no fault refers any more.
 fn without_stale_parameters(mut file: DocumentMut) -> String {
     let text = file.to_string();
-    let is_stale = |name: &str| match KNOWN.iter().any(|it| it.name == name) {
+    let is_stale = |name: &str| match KNOWN.iter().any(|known| known.name == name) {
         true => catalogue::is_taken_over(name),
         false => references(&text, '$', name).is_empty(),
     };
@@ -49,14 +53,18 @@ fn without_stale_parameters(mut file: DocumentMut) -> String {
     if let Some(parameters) = file.get_mut(PARAMETERS.name).and_then(Item::as_table_like_mut) {
         let all = TableLike::iter(parameters).filter(|(name, _)| is_stale(name));
         stale.extend(all.map(|(name, value)| (name.to_owned(), written(value))));
-        stale.iter().for_each(|(name, _)| drop(parameters.remove(name)));
+        for (name, _) in &stale {
+            parameters.remove(name);
+        }
     }
-    let defaults = KNOWN.iter().filter(|it| is_stale(it.name));
-    stale.extend(defaults.map(|it| (it.name.to_owned(), it.default.to_owned())));
+    // The file's values come first, so a default replaces only the references that are left.
+    let defaults = KNOWN.iter().filter(|known| is_stale(known.name));
+    stale.extend(defaults.map(|known| (known.name.to_owned(), known.default.to_owned())));
     let mut text = file.to_string();
     for (name, value) in stale {
         text = text.replace(&format!("{{{name}}}"), &value);
         for at in references(&text, '$', &name).into_iter().rev() {
+            // The `$` is just before `at`.
             text.replace_range(at - 1..at + name.len(), &value);
         }
     }
@@ -64,9 +72,12 @@ fn without_stale_parameters(mut file: DocumentMut) -> String {
 }
 
 fn written(value: &Item) -> String {
-    value.as_integer().map_or_else(|| value.as_str().unwrap_or_default().to_owned(), |it| it.to_string())
+    value
+        .as_integer()
+        .map_or_else(|| value.as_str().unwrap_or_default().to_owned(), |number| number.to_string())
 }
 
+/// Returns `true` if the name of a lock or family still stands for a built-in one.
 fn is_built_in(name: &str) -> bool {
     locks_named(name).first().is_some_and(|lock| catalogue::is_built_in(lock.family))
 }
@@ -75,9 +86,9 @@ fn is_built_in(name: &str) -> bool {
 fn retain(item: &mut Item, keeps: fn(&str) -> bool) -> bool {
     match item.as_value_mut() {
         Some(Value::Array(list)) => {
-            list.retain(|it| it.as_str().is_none_or(keeps));
+            list.retain(|element| element.as_str().is_none_or(keeps));
             !list.is_empty()
         }
-        other => other.and_then(|it| it.as_str()).is_none_or(keeps),
+        other => other.and_then(|value| value.as_str()).is_none_or(keeps),
     }
 }

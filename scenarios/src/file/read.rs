@@ -2,6 +2,9 @@
 //!
 //! It walks a TOML tree that keeps the span of every key and value, so that errors point at the offending text and
 //! one pass can report many of them.
+//!
+//! A function here that fails reports its problem to the `Reader` and returns `None`. Its caller reads on, and applies
+//! `?` as late as it can, so that one mistake does not hide the others.
 
 mod expectations;
 pub(crate) mod fault;
@@ -40,6 +43,7 @@ impl Scenario {
     }
 }
 
+/// Parses TOML, and reports a syntax error as a diagnostic.
 pub(crate) fn table<'t>(label: &str, text: &'t str) -> Result<Spanned<DeTable<'t>>, ScenarioError> {
     DeTable::parse(text).map_err(|error| {
         let problem = Problem::new(error.span().unwrap_or(0..0), "this is not valid TOML");
@@ -51,34 +55,41 @@ pub(crate) fn table<'t>(label: &str, text: &'t str) -> Result<Spanned<DeTable<'t
 pub(crate) fn is_design(text: &str) -> bool {
     let (table, _) = DeTable::parse_recoverable(text);
     let table = table.get_ref();
-    match table.get(keys::FORMAT_KEY.name).and_then(|it| it.get_ref().as_str()) {
+    match table.get(keys::FORMAT_KEY.name).and_then(|format| format.get_ref().as_str()) {
         Some(format) if format.starts_with("fencepost.design") => true,
         _ => table.contains_key("library") && !table.contains_key(keys::LOCKS.name),
     }
 }
 
+/// Returns the error for a TOML file that is not meant as a scenario, whose keys would each be reported otherwise.
+fn other_kind_of_file(table: &DeTable<'_>, text: &str) -> Option<Problem> {
+    let format = table.get(keys::FORMAT_KEY.name).and_then(|format| format.get_ref().as_str());
+    if format == Some(super::job::FORMAT) {
+        let problem = Problem::new(0..0, "this is a job file, not a scenario");
+        return Some(problem.help("run it with `fencepost audit`"));
+    }
+    if !table.contains_key(keys::LOCKS.name) && is_design(text) {
+        let problem = Problem::new(0..0, "this is a design file, not a scenario");
+        return Some(problem.help("run it with `fencepost review` or `fencepost suite`"));
+    }
+    let has_known_key = HEAD.iter().flat_map(keys::Key::spellings).any(|key| table.contains_key(key));
+    if !table.is_empty() && !has_known_key {
+        let message = "this is not a scenario file: it has none of the expected keys";
+        let help = "`fencepost scenario gc-pause --print` prints one to start from";
+        return Some(Problem::new(0..0, message).help(help));
+    }
+    None
+}
+
+/// Reads a whole file. The result is valid only if `reader` has no problems afterwards.
 fn document<'t>(
     reader: &mut Reader<'t>,
     table: &'t DeTable<'t>,
     name: &str,
     label: &str,
 ) -> Option<Scenario> {
-    if table.get(keys::FORMAT_KEY.name).and_then(|it| it.get_ref().as_str()) == Some(super::job::FORMAT) {
-        let problem = Problem::new(0..0, "this is a job file, not a scenario");
-        reader.report(problem.help("run it with `fencepost audit`"));
-        return None;
-    }
-    if !table.contains_key(keys::LOCKS.name) && is_design(reader.text) {
-        let problem = Problem::new(0..0, "this is a design file, not a scenario");
-        reader.report(problem.help("run it with `fencepost review` or `fencepost suite`"));
-        return None;
-    }
-    let is_ours =
-        table.is_empty() || HEAD.iter().flat_map(keys::Key::spellings).any(|key| table.contains_key(key));
-    if !is_ours {
-        let message = "this is not a scenario file: it has none of the expected keys";
-        let help = "`fencepost scenario gc-pause --print` prints one to start from";
-        reader.report(Problem::new(0..0, message).help(help));
+    if let Some(problem) = other_kind_of_file(table, reader.text) {
+        reader.report(problem);
         return None;
     }
     let mut file = Section::new("a scenario file", keys::names(HEAD), table, 0..0);
@@ -99,6 +110,7 @@ fn document<'t>(
 
     // Without the parameters, every reference to one would be reported too.
     let own = numbers::parameters(reader, written.as_ref())?;
+    // If the head has an error, the faults are checked against all locks.
     let locks = head.as_ref().map_or_else(catalogue::locks, |head| head.locks.clone());
     let parameters = Parameters::completed(own.entries.clone(), &locks);
     for text in head.iter().flat_map(|head| &head.texts) {
@@ -145,7 +157,7 @@ fn document<'t>(
         ..Scenario::bare(name, label, reader.text, parameters)
     };
     if scenario.rows().is_empty() {
-        let at = table.get(keys::FENCES.name).map_or(0..0, |it| it.span());
+        let at = table.get(keys::FENCES.name).map_or(0..0, |fences| fences.span());
         reader.report(
             Problem::new(at, "every fence checks tokens, but `tokens` is off")
                 .help("add the fence `off` or `version`"),

@@ -43,11 +43,11 @@ impl Scenario {
         let file = File { text: &self.source, table: file.get_ref() };
         let locks = distinct(selection.rows.iter().map(|(row, _)| row.lock));
         let own = locks.iter().flat_map(|lock| own_defaults(self, lock));
-        let general = |it: &Parameter| {
-            let mut setting = parameter(&file, it);
+        let general = |parameter: &Parameter| {
+            let mut setting = parameter_setting(&file, parameter);
             // Pasted into a file, this line would override a lock's own default.
-            if it.origin == Origin::Default
-                && locks.iter().any(|lock| scales(&it.name) || has_own_default(lock, &it.name))
+            if parameter.origin == Origin::Default
+                && locks.iter().any(|lock| scales(&parameter.name) || has_own_default(lock, &parameter.name))
             {
                 setting.line.insert_str(0, "# ");
             }
@@ -70,22 +70,30 @@ impl Scenario {
 
 /// Returns, as comments, the defaults that a lock or library replaces with its own.
 fn own_defaults(scenario: &Scenario, lock: &'static LockInfo) -> Vec<Setting> {
-    let setting = |it: &Parameter| {
+    let setting = |parameter: &Parameter| {
         let [renewal, ..] = scenario.client_behaviour(lock);
-        let value = if it.name == "renewals" { renewal } else { format!("{} = {}", it.name, it.literal()) };
+        let value = if parameter.name == "renewals" {
+            renewal
+        } else {
+            format!("{} = {}", parameter.name, parameter.literal())
+        };
         Setting::new(format!("# {value}"), format!("default of {}", lock.name))
     };
-    let is_own = |it: &&Parameter| it.origin == Origin::Default && has_own_default(lock, &it.name);
+    let is_own = |parameter: &&Parameter| {
+        parameter.origin == Origin::Default && has_own_default(lock, &parameter.name)
+    };
     scenario.parameters_of(lock).iter().filter(is_own).map(setting).collect()
 }
 
+/// Returns the tables of a `[[key]]`.
 fn tables<'t>(parent: &'t DeTable<'t>, key: &str) -> impl Iterator<Item = &'t DeTable<'t>> + use<'t> {
-    let array = parent.get(key).and_then(|it| it.get_ref().as_array());
-    array.into_iter().flat_map(|array| array.iter()).filter_map(|it| it.get_ref().as_table())
+    let array = parent.get(key).and_then(|value| value.get_ref().as_array());
+    array.into_iter().flat_map(|array| array.iter()).filter_map(|element| element.get_ref().as_table())
 }
 
+/// Returns a section for each fault in `parent`, which is the file or one of its setups.
 fn faults(text: &str, parent: &DeTable<'_>, heading: &'static str) -> Vec<Section> {
-    tables(parent, "faults").map(|it| Section { heading, settings: fault(text, it) }).collect()
+    tables(parent, "faults").map(|table| Section { heading, settings: fault(text, table) }).collect()
 }
 
 /// Returns the values that one setup changes.
@@ -94,10 +102,11 @@ fn setup_sections(setup: &File<'_>, parameters: &Parameters) -> Vec<Section> {
     let lock = Setting::new(format!("lock = {}", &setup.text[at.clone()]), at_line(setup.text, at.start));
     let mut sections = vec![Section { heading: "[[setups]]", settings: vec![lock] }];
     if let Some(written) = setup.table.get("parameters") {
-        let own = parameters.iter().filter(|it| written.get_ref().get(it.name.as_str()).is_some());
+        let own =
+            parameters.iter().filter(|parameter| written.get_ref().get(parameter.name.as_str()).is_some());
         sections.push(Section {
             heading: "[setups.parameters]",
-            settings: own.map(|it| parameter(setup, it)).collect(),
+            settings: own.map(|parameter| parameter_setting(setup, parameter)).collect(),
         });
     }
     sections.extend(faults(setup.text, setup.table, "[[setups.faults]]"));
@@ -120,7 +129,7 @@ impl File<'_> {
     /// Returns the line of a key, or `default` if it is absent.
     fn origin(&self, table: Option<&DeTable<'_>>, key: &str) -> String {
         let value = table.and_then(|table| table.get(key));
-        value.map_or_else(|| "default".to_owned(), |it| at_line(self.text, it.span().start))
+        value.map_or_else(|| "default".to_owned(), |value| at_line(self.text, value.span().start))
     }
 }
 
@@ -128,6 +137,7 @@ fn at_line(text: &str, at: usize) -> String {
     format!("line {}", line_of(text, at))
 }
 
+/// Returns the top-level values. The origin of one that a filter has changed is its flag.
 fn head(scenario: &Scenario, file: &File<'_>, wanted: &RowFilter, selection: &Selection) -> Vec<Setting> {
     let rows = || selection.rows.iter().map(|(row, _)| *row);
     let setting = |key: &str, value: String, flag: Option<&str>| {
@@ -164,8 +174,9 @@ fn seeds(scenario: &Scenario, selection: &Selection) -> String {
     format!("{{ default = {}{listed} }}", scenario.seeds.default)
 }
 
-fn parameter(file: &File<'_>, parameter: &Parameter) -> Setting {
-    let written = file.table.get("parameters").and_then(|it| it.get_ref().as_table());
+/// Returns a parameter with its origin: `--set`, its line in the table of `file`, or the default.
+fn parameter_setting(file: &File<'_>, parameter: &Parameter) -> Setting {
+    let written = file.table.get("parameters").and_then(|parameters| parameters.get_ref().as_table());
     let origin = match parameter.origin {
         Origin::Override => "--set".to_owned(),
         Origin::File | Origin::Default => file.origin(written, &parameter.name),
@@ -178,6 +189,7 @@ fn lookup<'a, 't>(table: &'a DeTable<'t>, key: &Key) -> Option<&'a Spanned<DeVal
     key.spellings().find_map(|name| table.get(name))
 }
 
+/// Returns the keys of a fault in file order, followed by those that it gets from its preset or by default.
 fn fault(text: &str, table: &DeTable<'_>) -> Vec<Setting> {
     let mut settings: Vec<(usize, Setting)> = Vec::new();
     for (key, value) in table {
@@ -188,12 +200,17 @@ fn fault(text: &str, table: &DeTable<'_>) -> Vec<Setting> {
         settings.push((at, Setting::new(line, at_line(text, at) + &defaults)));
     }
     settings.sort_by_key(|(at, _)| *at);
-    let name = |key: &Key| lookup(table, key).and_then(|it| it.get_ref().as_str());
+    settings.into_iter().map(|(_, setting)| setting).chain(omitted_keys(table)).collect()
+}
+
+/// Returns the values of the keys that a fault's table omits.
+fn omitted_keys(table: &DeTable<'_>) -> Vec<Setting> {
+    let name = |key: &Key| lookup(table, key).and_then(|value| value.get_ref().as_str());
     let preset = name(&PRESET).and_then(presets::named);
-    let kind = name(&WHAT).or_else(|| preset.map(|it| it.kind().name)).and_then(kinds::named);
+    let kind = name(&WHAT).or_else(|| preset.map(|preset| preset.kind().name)).and_then(kinds::named);
     let keys = kind.map(|kind| kind.keys()).unwrap_or_default();
     let absent = keys.iter().filter(|key| lookup(table, key).is_none()).filter_map(|key| {
-        if let Some(value) = preset.and_then(|it| it.text_of(key.name)) {
+        if let Some(value) = preset.and_then(|preset| preset.text_of(key.name)) {
             // A file has `kind` or `preset`, not both.
             let comment = if key.name == WHAT.name { "# " } else { "" };
             return Some(Setting::new(format!("{comment}{} = {value}", key.name), "preset"));
@@ -205,7 +222,7 @@ fn fault(text: &str, table: &DeTable<'_>) -> Vec<Setting> {
         };
         Some(Setting::new(line, "default"))
     });
-    settings.into_iter().map(|(_, setting)| setting).chain(absent).collect()
+    absent.collect()
 }
 
 /// Formats a value with defaults filled in, and returns the names of the defaulted keys.

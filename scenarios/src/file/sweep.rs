@@ -35,16 +35,23 @@ impl Sweep {
     pub fn parse(scenario: &Scenario, first: &str, second: Option<&str>) -> Result<Sweep, VaryError> {
         let origin = Combination { values: Vec::new(), scenario: scenario.clone() };
         let empty = Sweep { axes: Vec::new(), points: vec![origin] };
-        [first]
-            .into_iter()
-            .chain(second)
-            .try_fold(empty, |sweep, flag| sweep.crossed(Vary::parse(scenario, flag)?))
+        let sweep = empty.crossed(Vary::parse(scenario, first)?)?;
+        match second {
+            Some(flag) => sweep.crossed(Vary::parse(scenario, flag)?),
+            None => Ok(sweep),
+        }
     }
 
+    /// Adds an axis, which combines each of its values with each point so far.
     fn crossed(mut self, axis: Vary) -> Result<Sweep, VaryError> {
         let invalid = |message| Err(VaryError::BadValues { flag: axis.flag.clone(), message });
         let (key, count) = (&axis.key, self.points.len() * axis.values.len());
-        if self.points[0].scenario.parameters.get(key).is_some_and(|it| it.origin == Origin::Override) {
+        if self.points[0]
+            .scenario
+            .parameters
+            .get(key)
+            .is_some_and(|parameter| parameter.origin == Origin::Override)
+        {
             return invalid(format!("two flags give `{key}` a value: leave one of them out"));
         }
         if count > POINTS_MAX {
@@ -59,7 +66,8 @@ impl Sweep {
                 points.push(Combination { values, scenario: axis.applied(&point.scenario, value)? });
             }
         }
-        let has_full_point = points.iter().any(|it| !it.scenario.has_empty_fault());
+        // A point at which a fault has shrunk to nothing is a baseline, if other points have the fault to compare with.
+        let has_full_point = points.iter().any(|point| !point.scenario.has_empty_fault());
         for Combination { scenario, .. } in &mut points {
             scenario.is_baseline = has_full_point && scenario.has_empty_fault();
         }

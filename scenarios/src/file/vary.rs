@@ -1,4 +1,5 @@
-//! Parameter sweeps: `lease=5s..40s/5s`, or `lease=5s,10s,30s`.
+//! Parses the argument of `--vary`, which runs a scenario once for each value of a parameter:
+//! `lease=5s..40s/5s`, or `lease=5s,10s,30s`.
 
 use thiserror::Error;
 
@@ -32,7 +33,7 @@ pub enum VaryError {
     )]
     NoValues(String),
     /// The scenario has no such parameter.
-    #[error("--vary {flag}: scenario `{scenario}` has no parameter `{key}`{}\nit has: {keys}", help.as_ref().map(|it| format!(": {it}")).unwrap_or_default())]
+    #[error("--vary {flag}: scenario `{scenario}` has no parameter `{key}`{}\nit has: {keys}", help.as_ref().map(|suggestion| format!(": {suggestion}")).unwrap_or_default())]
     UnknownKey {
         flag: String,
         /// The part before the `=`.
@@ -84,6 +85,7 @@ impl Vary {
         self.values.iter().map(|value| self.applied(scenario, value)).collect()
     }
 
+    /// Returns a copy of `scenario` in which the parameter has one of the values.
     pub(super) fn applied(&self, scenario: &Scenario, value: &str) -> Result<Scenario, VaryError> {
         let (mut scenario, flag) = (scenario.clone(), format!("{}={value}", self.key));
         match scenario.set(&flag) {
@@ -93,6 +95,7 @@ impl Vary {
     }
 }
 
+/// Expands `from..to/step` or `value,value,…` to at least two values.
 fn values(parameter: &Parameter, text: &str) -> Result<Vec<String>, String> {
     if parameter.name == DEPLOYMENT {
         return Err(

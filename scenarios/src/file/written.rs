@@ -17,6 +17,7 @@ pub fn lines(fault: &Fault) -> String {
     template_lines(&exactly(fault))
 }
 
+/// Formats a fault whose numbers may be ranges or parameters as the body of a `[[faults]]` table.
 pub(crate) fn template_lines(fault: &Template) -> String {
     let mut text = format!("{} = {}\n", WHAT.name, quoted(kinds::of(&fault.what).name));
     let mut line = |key: &Key, value: String| {
@@ -33,6 +34,7 @@ pub(crate) fn template_lines(fault: &Template) -> String {
     text
 }
 
+/// Returns the keys that are specific to a fault's kind, with their values in TOML.
 fn what(what: &FaultKind<Number>) -> Vec<(Key, String)> {
     let kind = kinds::of(what);
     let mut numbers = kind.numbers().into_iter();
@@ -41,6 +43,7 @@ fn what(what: &FaultKind<Number>) -> Vec<(Key, String)> {
         let key = numbers.next().expect("the table has a key for each number");
         lines.push((key, number(&key, value)));
     });
+    // These are in the order of `kind.words`.
     let words = match &what.to_action() {
         Action::Pause { cause } => vec![named(CAUSES, *cause)],
         Action::Partition { shape } => vec![named(SHAPES, *shape)],
@@ -52,6 +55,7 @@ fn what(what: &FaultKind<Number>) -> Vec<(Key, String)> {
     lines
 }
 
+/// Formats a trigger as the value of `at`.
 fn when(when: &Trigger<Number>) -> String {
     let part = |key: &Key, value: &Number| format!("{} = {}", key.name, number(key, value));
     match when {
@@ -71,22 +75,24 @@ fn number(key: &Key, value: &Number) -> String {
     spans(bound.kind, value)
 }
 
+/// Formats a number as `"$parameter"`, as a value or range, or as a list of those.
 fn spans(kind: Kind, value: &Number) -> String {
     if let Some(name) = &value.parameter {
         return quoted(&format!("${name}"));
     }
-    match Vec::from_iter(value.spans.iter().map(|span| literal(kind, *span, &span.written(kind)))).as_slice()
-    {
+    let literals = Vec::from_iter(value.spans.iter().map(|span| literal(kind, *span, &span.written(kind))));
+    match literals.as_slice() {
         [only] => only.clone(),
         several => format!("[{}]", several.join(", ")),
     }
 }
 
 fn named<T: PartialEq>(names: &[(&str, T, &str)], wanted: T) -> String {
-    let found = names.iter().find(|(_, it, _)| *it == wanted);
-    quoted(found.expect("each has a name").0)
+    let (name, ..) = names.iter().find(|(_, choice, _)| *choice == wanted).expect("each has a name");
+    quoted(name)
 }
 
+/// Formats a text as a TOML string.
 pub(crate) fn quoted(text: &str) -> String {
     toml::Value::String(text.to_owned()).to_string()
 }
@@ -110,7 +116,8 @@ mod tests {
             "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = '{lock}'\n[[faults]]\n{}",
             lines(fault)
         );
-        let is_read_back = Scenario::parse("t", "t", &text).is_ok_and(|it| it.faults == [exactly(fault)]);
+        let is_read_back =
+            Scenario::parse("t", "t", &text).is_ok_and(|scenario| scenario.faults == [exactly(fault)]);
         assert_eq!(checked.is_ok(), is_read_back, "{checked:?}\n{text}");
         checked
     }

@@ -29,11 +29,15 @@ pub(super) fn converted(own: &OwnName, key: &str, value: &str) -> Result<String,
     Ok(written)
 }
 
+/// Converts a duration in Fencepost's syntax, in a library's string syntax or in source code, tried in that order.
+/// `unit_ns` is the unit in which the library reads a bare number, or `None` if it has none.
 fn duration(key: &str, value: &str, unit_ns: Option<i64>) -> Result<String, String> {
     let Err(error) = quantity::parse(Kind::Duration, value) else { return Ok(value.to_owned()) };
-    let literal = source_code::literal_ns(value).map(Span::exactly);
-    // A design file escapes the quotes within a value.
-    let evaluated = literal.map_or_else(|| source_code::duration(&value.replace("\\\"", "\""), unit_ns), Ok);
+    let evaluated = match source_code::literal_ns(value) {
+        Some(ns) => Ok(Span::exactly(ns)),
+        // A design file escapes the quotes within a value.
+        None => source_code::duration(&value.replace("\\\"", "\""), unit_ns),
+    };
     let unit = |ns: i64| if ns == MS { "milliseconds" } else { "seconds" };
     let cause = match evaluated {
         Ok(span) => return Ok(span.written(Kind::Duration)),

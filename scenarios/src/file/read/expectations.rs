@@ -1,4 +1,6 @@
-//! Parses `[[expect]]` tables.
+//! Parses the `[[expect]]` tables of a scenario file, each of which selects rows and makes assertions about them.
+//!
+//! An expectation that selects no row or asserts nothing is an error, because it could never fail.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{self, FENCES, WORKLOADS};
@@ -20,6 +22,7 @@ use crate::syntax::distinct::distinct;
 use crate::syntax::fence_names::{fence_label, fence_labels};
 use crate::syntax::lock_names::{covered_by, locks_named};
 
+/// Reads all expectations, each with its assertions on availability and the failure that it marks as fixed.
 pub(super) fn read<'t>(
     reader: &mut Reader<'t>,
     head: &Head,
@@ -29,7 +32,8 @@ pub(super) fn read<'t>(
     let all_keys = keys::names(SELECTING).chain(keys::names(JUDGED)).chain([keys::FIXED.name]);
     let sections = tables(reader, entry, "an expectation", all_keys)?;
     let before = reader.problems.len();
-    let expectations = sections.into_iter().filter_map(|it| expectation(reader, head, rows, it)).collect();
+    let expectations =
+        sections.into_iter().filter_map(|section| expectation(reader, head, rows, section)).collect();
     (reader.problems.len() == before).then_some(expectations)
 }
 
@@ -46,7 +50,9 @@ fn expectation<'t>(
     let mut checks = Vec::new();
     for count in Count::ALL {
         if let Some(entry) = section.take(&keys::count(*count)) {
-            checks.extend(comparison(reader, &entry).map(|it| (entry, Check::Count(*count, it))));
+            checks.extend(
+                comparison(reader, &entry).map(|comparison| (entry, Check::Count(*count, comparison))),
+            );
         }
     }
     if let Some(entry) = section.take(&keys::BLAME) {
@@ -55,9 +61,12 @@ fn expectation<'t>(
     if let Some(entry) = section.take(&keys::CONTRACT) {
         checks.extend(contract(reader, &entry).map(|contract| (entry, Check::Contract(contract))));
     }
-    let bound =
-        |&measure: &Measure| Some((measure, comparison(reader, &section.take(&keys::measure(measure))?)?));
-    let bounds: Bounds = Measure::ALL.iter().filter_map(bound).collect();
+    let mut bounds = Bounds::new();
+    for measure in Measure::ALL {
+        if let Some(entry) = section.take(&keys::measure(*measure)) {
+            bounds.extend(comparison(reader, &entry).map(|comparison| (*measure, comparison)));
+        }
+    }
     let fixed = section.take(&keys::FIXED).filter(|entry| reader.boolean(entry) == Some(true));
     section.finish(reader);
     if reader.problems.len() > before {
@@ -91,6 +100,7 @@ fn expectation<'t>(
     Some((Expectation { selector: selector?, checks, line: line_of(reader.text, at.start) }, bounds, failure))
 }
 
+/// Reads the keys `lock`, `fence` and `workload`, and checks that they select at least one of `rows`.
 fn selector<'t>(
     reader: &mut Reader<'t>,
     head: &Head,
@@ -132,7 +142,7 @@ fn selected_locks<'t>(
         if locks_named(piece.text).is_empty() {
             reader.unknown_lock(&piece);
         } else if here.is_empty() {
-            not_run(reader, &piece, "locks", &head.locks.iter().map(|it| it.name).collect::<Vec<_>>());
+            not_run(reader, &piece, "locks", &head.locks.iter().map(|lock| lock.name).collect::<Vec<_>>());
         }
         selected.extend(here);
     }
@@ -168,11 +178,11 @@ fn selected_workloads<'t>(
     for piece in pieces(reader, section, &keys::EXPECT_WORKLOAD) {
         match catalogue::workload(piece.text) {
             None => {
-                let all: Vec<&str> = WORKLOADS.iter().map(|it| it.name).collect();
+                let all: Vec<&str> = WORKLOADS.iter().map(|workload| workload.name).collect();
                 reader.unknown(&piece, "workload", &all);
             }
             Some(workload) if !head.workloads.contains(&workload) => {
-                let here: Vec<&str> = head.workloads.iter().map(|it| it.name).collect();
+                let here: Vec<&str> = head.workloads.iter().map(|workload| workload.name).collect();
                 not_run(reader, &piece, "workloads", &here);
             }
             Some(workload) => selected.push(workload),
@@ -199,6 +209,7 @@ fn pieces<'t>(reader: &mut Reader<'t>, section: &mut Section<'t>, key: &Key) -> 
     pieces
 }
 
+/// Reports a valid name that the scenario does not run. `here` has the names that it runs.
 fn not_run(reader: &mut Reader<'_>, piece: &Piece<'_>, key: &str, here: &[&str]) {
     reader.report(
         Problem::new(piece.at.clone(), format!("this scenario does not run `{}`", piece.text))
@@ -261,7 +272,7 @@ fn contract<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<Contract> 
     let piece = reader.string(entry, "\"kept\" or \"broken\"")?;
     let contract = Contract::named(piece.text);
     if contract.is_none() {
-        let all: Vec<&str> = Contract::ALL.iter().map(|it| it.name()).collect();
+        let all: Vec<&str> = Contract::ALL.iter().map(|contract| contract.name()).collect();
         reader.unknown(&piece, "state of the contract", &all);
     }
     contract

@@ -24,6 +24,7 @@ pub(crate) struct Read {
     pub line: usize,
 }
 
+/// Reads a list of faults, whose targets and triggers must exist in `scene`. Returns `None` if any has an error.
 pub(crate) fn read<'t>(
     reader: &mut Reader<'t>,
     scope: &mut Scope<'_>,
@@ -35,9 +36,9 @@ pub(crate) fn read<'t>(
     let mut faults = Vec::new();
     for section in sections {
         let line = line_of(reader.text, section.at.start);
-        let mut form = FaultParser { reader, scope, scene, section, spans: Vec::new() };
-        let fault = form.fault();
-        let section = form.section;
+        let mut parser = FaultParser { reader, scope, scene, section, spans: Vec::new() };
+        let fault = parser.fault();
+        let section = parser.section;
         match fault {
             Some(template) => {
                 section.finish(reader);
@@ -60,6 +61,7 @@ struct FaultParser<'r, 't, 'p> {
 }
 
 impl<'t> FaultParser<'_, 't, '_> {
+    /// Reads every key before it fails, so that all errors of the table are reported.
     fn fault(&mut self) -> Option<Template> {
         let kind = self.kind()?;
         let target = self.section.require(self.reader, &keys::TARGET);
@@ -124,6 +126,7 @@ impl<'t> FaultParser<'_, 't, '_> {
         }
     }
 
+    /// Reads `duration`. Returns `Some(None)` if the fault has none, and `None` after an error.
     fn duration(&mut self, kind: &FaultKindInfo) -> Option<Option<Number>> {
         match kind.end {
             End::IfWanted(_) => match self.section.take(&LASTS) {

@@ -1,4 +1,4 @@
-//! Parses the top-level keys: format, title, description, locks, workloads, fences and seeds.
+//! Parses the top-level keys of a scenario file: format, title, description, locks, workloads, fences and seeds.
 
 use std::ops::Range;
 
@@ -22,6 +22,7 @@ use crate::syntax::fence_names::fence_labels;
 use crate::syntax::lock_names;
 use crate::syntax::unknown_lock::Advice;
 
+/// The values of the top-level keys. The fields of `Scenario` with the same names describe them.
 pub(super) struct Head {
     pub title: String,
     pub description: String,
@@ -59,6 +60,7 @@ pub(super) fn format(reader: &mut Reader<'_>, file: &mut Section<'_>) -> Option<
     None
 }
 
+/// Reads the top-level keys. An optional key yields `Some(None)` if it is absent, and `None` if it is invalid.
 pub(super) fn read<'t>(reader: &mut Reader<'t>, file: &mut Section<'t>) -> Option<Head> {
     let title = file.require(reader, &keys::TITLE);
     let mut texts: Vec<Range<usize>> = title.iter().map(|entry| entry.at.clone()).collect();
@@ -95,22 +97,7 @@ pub(super) fn read<'t>(reader: &mut Reader<'t>, file: &mut Section<'t>) -> Optio
         None => Some(Seeds::all(SEEDS_DEFAULT)),
     };
 
-    let counts = Vec::from_iter(Count::ALL.iter().map(|count| count.name()));
-    let parties = Vec::from_iter(Party::ALL.iter().map(|party| party.name()));
-    // A story can only tell a run that the file has.
-    let own_locks = Vec::from_iter(locks.iter().flatten().map(|lock| lock.value.name));
-    let own_lock =
-        |name: &str| catalogue::lock(name).filter(|lock| locks.is_none() || own_locks.contains(&lock.name));
-    let has_fence =
-        |fence: &FenceMode| fences.iter().flatten().all(|own| own.iter().any(|own| own.value == *fence));
-    let own_fence = |name: &str| catalogue::fence(name).filter(has_fence);
-    let own_fences = Vec::from_iter(fence_names.iter().copied().filter(|name| own_fence(name).is_some()));
-    let focus = Focus {
-        lock: one(reader, file.take(&keys::FOCUS_LOCK), "lock of this scenario", &own_locks, own_lock),
-        fence: one(reader, file.take(&keys::FOCUS_FENCE), "fence of this scenario", &own_fences, own_fence),
-        count: one(reader, file.take(&keys::FOCUS_COUNT), "count", &counts, Count::named),
-        blame: one(reader, file.take(&keys::FOCUS_BLAME), "party", &parties, Party::named),
-    };
+    let focus = focus(reader, file, locks.as_deref(), fences.as_ref().and_then(Option::as_deref));
 
     let (locks, workloads, fences) = (locks?, workloads?, fences?);
     let seeds = seeds.filter(|seeds| check_seed_locks(reader, seeds, &locks));
@@ -129,6 +116,30 @@ pub(super) fn read<'t>(reader: &mut Reader<'t>, file: &mut Section<'t>) -> Optio
     })
 }
 
+/// Reads the `focus_*` keys. The run to narrate must be one of the file's, so they can name only its `locks` and
+/// `fences`. Where such a list is `None`, because it is absent or invalid, every name is accepted.
+fn focus<'t>(
+    reader: &mut Reader<'t>,
+    file: &mut Section<'t>,
+    locks: Option<&[Named<'t, &'static LockInfo>]>,
+    fences: Option<&[Named<'t, FenceMode>]>,
+) -> Focus {
+    let counts = Vec::from_iter(Count::ALL.iter().map(|count| count.name()));
+    let parties = Vec::from_iter(Party::ALL.iter().map(|party| party.name()));
+    let own_locks = Vec::from_iter(locks.into_iter().flatten().map(|lock| lock.value.name));
+    let own_lock =
+        |name: &str| catalogue::lock(name).filter(|lock| locks.is_none() || own_locks.contains(&lock.name));
+    let has_fence = |fence: &FenceMode| fences.is_none_or(|listed| values(listed).contains(fence));
+    let own_fence = |name: &str| catalogue::fence(name).filter(has_fence);
+    let own_fences = Vec::from_iter(fence_labels().filter(|name| own_fence(name).is_some()));
+    Focus {
+        lock: one(reader, file.take(&keys::FOCUS_LOCK), "lock of this scenario", &own_locks, own_lock),
+        fence: one(reader, file.take(&keys::FOCUS_FENCE), "fence of this scenario", &own_fences, own_fence),
+        count: one(reader, file.take(&keys::FOCUS_COUNT), "count", &counts, Count::named),
+        blame: one(reader, file.take(&keys::FOCUS_BLAME), "party", &parties, Party::named),
+    }
+}
+
 /// A value resolved by name, with its source text unless it is a default.
 struct Named<'t, T> {
     value: T,
@@ -139,6 +150,7 @@ fn values<T: Copy>(named: &[Named<'_, T>]) -> Vec<T> {
     named.iter().map(|one| one.value).collect()
 }
 
+/// Reads a non-empty list of `names`, which `find` resolves. No two may resolve to the same value, as aliases do.
 fn list<'t, T: PartialEq>(
     reader: &mut Reader<'t>,
     entry: &Entry<'t>,
@@ -155,11 +167,11 @@ fn list<'t, T: PartialEq>(
         );
         return None;
     }
-    let named = pieces.len();
+    let count = pieces.len();
     let mut found: Vec<Named<'t, T>> = Vec::new();
     for piece in pieces {
         match find(piece.text) {
-            Some(value) if found.iter().any(|it| it.value == value) => reader.report(
+            Some(value) if found.iter().any(|earlier| earlier.value == value) => reader.report(
                 Problem::new(piece.at, format!("`{}` is listed twice", piece.text))
                     .label(format!("remove it: this {what} is already listed under another name")),
             ),
@@ -168,7 +180,7 @@ fn list<'t, T: PartialEq>(
             None => reader.unknown(&piece, what, names),
         }
     }
-    (found.len() == named).then_some(found)
+    (found.len() == count).then_some(found)
 }
 
 /// Returns the workloads whose clients wait for the lock before each job.
@@ -192,35 +204,36 @@ fn each_has_a_row(
     let in_table = |lock: &LockInfo, workload: &WorkloadInfo, fence: FenceMode| {
         workload.can_have(fence) && applies(lock, fence) && wanted.contains(&fence)
     };
-    let mut useless = |piece: &Option<Piece<'_>>, label: &str| {
+    let mut report_unused = |piece: &Option<Piece<'_>>, label: &str| {
         if let Some(piece) = piece {
             let message = format!("`{}` is in no row of the table", piece.text);
             reader.report(Problem::new(piece.at.clone(), message).label(label));
         }
     };
     for fence in fences {
-        let has_workload = workloads.iter().any(|it| it.value.can_have(fence.value));
+        let has_workload = workloads.iter().any(|workload| workload.value.can_have(fence.value));
         let has_row = workloads
             .iter()
             .any(|workload| locks.iter().any(|lock| in_table(lock.value, workload.value, fence.value)));
         if !has_workload {
-            useless(&fence.piece, "none of the workloads has a resource with this fence");
+            report_unused(&fence.piece, "none of the workloads has a resource with this fence");
         } else if !has_row {
-            useless(&fence.piece, "it compares tokens, and none of the locks has any");
+            report_unused(&fence.piece, "it compares tokens, and none of the locks has any");
         }
     }
     for lock in locks {
-        let rows =
-            workloads.iter().any(|it| wanted.iter().any(|&fence| in_table(lock.value, it.value, fence)));
-        if !rows {
-            useless(&lock.piece, "none of the fences can be used with this lock");
+        let has_row = workloads
+            .iter()
+            .any(|workload| wanted.iter().any(|&fence| in_table(lock.value, workload.value, fence)));
+        if !has_row {
+            report_unused(&lock.piece, "none of the fences can be used with this lock");
         }
     }
     for workload in workloads {
-        let rows =
-            locks.iter().any(|it| wanted.iter().any(|&fence| in_table(it.value, workload.value, fence)));
-        if !rows {
-            useless(&workload.piece, "none of the fences can be used with this workload");
+        let has_row =
+            locks.iter().any(|lock| wanted.iter().any(|&fence| in_table(lock.value, workload.value, fence)));
+        if !has_row {
+            report_unused(&workload.piece, "none of the fences can be used with this workload");
         }
     }
     (reader.problems.len() == before).then_some(())
@@ -260,7 +273,8 @@ fn seeds<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<Seeds> {
 
 /// Reports a lock that has a seed count but is not listed. Returns `true` if there is none.
 fn check_seed_locks(reader: &mut Reader<'_>, seeds: &Seeds, locks: &[Named<'_, &'static LockInfo>]) -> bool {
-    let unused = seeds.per_lock.iter().find(|(lock, _)| locks.iter().all(|it| it.value.name != lock.name));
+    let unused =
+        seeds.per_lock.iter().find(|(lock, _)| locks.iter().all(|listed| listed.value.name != lock.name));
     if let Some((lock, _)) = unused {
         let at = reader.text.find("seeds").map_or(0..0, |start| start..start + "seeds".len());
         reader.report(
@@ -287,6 +301,7 @@ fn seed_count<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<u64> {
     seeds
 }
 
+/// Reads [`prose`] that must be a single line.
 pub(super) fn line<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<String> {
     let text = prose(reader, entry)?;
     if text.contains('\n') {

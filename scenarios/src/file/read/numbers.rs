@@ -22,6 +22,7 @@ pub(crate) struct Written {
     custom: Vec<(String, Range<usize>)>,
 }
 
+/// Reads a `[parameters]` table, which may be absent. Returns `None` if it has an error.
 pub(crate) fn parameters<'t>(reader: &mut Reader<'t>, entry: Option<&Entry<'t>>) -> Option<Written> {
     let mut written = Written { entries: Vec::new(), custom: Vec::new() };
     let Some(entry) = entry else {
@@ -57,8 +58,8 @@ pub(super) fn overlay<'t>(
         reader.report(problem.maybe_help(did_you_mean(&name, base.names())));
         return None;
     }
-    for parameter in base.iter().filter(|it| it.origin != Origin::Default) {
-        if entries.iter().all(|it| it.name != parameter.name) {
+    for parameter in base.iter().filter(|parameter| parameter.origin != Origin::Default) {
+        if entries.iter().all(|own| own.name != parameter.name) {
             entries.push(parameter.clone());
         }
     }
@@ -77,6 +78,7 @@ pub(super) fn check_placeholders(reader: &mut Reader<'_>, text: &Range<usize>, p
     }
 }
 
+/// Reads one parameter. A name that is not predefined declares a custom one, whose type follows from its value.
 pub(crate) fn parameter<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<Parameter> {
     let name = entry.key;
     let known = parameters::known(name);
@@ -190,6 +192,7 @@ impl<'p> Scope<'p> {
         Some(Number::within(span))
     }
 
+    /// Resolves the name after a `$`. Its parameter must have one value in a run, of the type and range of `bound`.
     fn reference(&mut self, reader: &mut Reader<'_>, piece: Piece<'_>, bound: Bound) -> Option<Number> {
         let name = piece.text;
         let Some(parameter) = self.parameters.get(name) else {
@@ -205,6 +208,7 @@ impl<'p> Scope<'p> {
             );
             return None;
         }
+        // Counts and integers can stand for each other, but not for durations.
         let is_word = matches!(parameter.kind, Kind::Choice(_));
         if is_word || (parameter.kind == Kind::Duration) != (bound.kind == Kind::Duration) {
             let found = format!("`{name}` is `{}`, which is not a valid {}", parameter.written, bound.kind);
@@ -219,6 +223,7 @@ impl<'p> Scope<'p> {
     }
 }
 
+/// Checks `span` against `bound`. If it is outside, reports the `problem` with that message and returns `None`.
 fn allowed(
     reader: &mut Reader<'_>,
     problem: impl FnOnce(String) -> Problem,
@@ -271,6 +276,7 @@ pub(crate) fn quantity<'t>(
     None
 }
 
+/// Converts an error in the text of `piece` to a problem at its place in the file.
 fn problem_of(error: QuantityError, piece: &Piece<'_>) -> Problem {
     // An empty range refers to the whole string.
     let at = if error.at.is_empty() { piece.at.clone() } else { piece.span(error.at.clone()) };

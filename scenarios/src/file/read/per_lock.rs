@@ -1,4 +1,5 @@
-//! Reads `[[setups]]`, `[[explain]]` and `controls`.
+//! Reads the parts of a scenario file that concern particular locks: `[[setups]]` gives them other parameters or
+//! faults, `[[explain]]` says why they show no anomaly, and `controls` has them judged even if no fault fires.
 
 use std::collections::BTreeSet;
 
@@ -55,6 +56,7 @@ fn setup<'t>(
     let parameters = numbers::overlay(reader, written.as_ref(), inherited.parameters, &locks)?;
     let injects = match injects {
         Some(entry) => Some(sentence(reader, &entry, &parameters)?),
+        // The scenario's sentence describes the scenario's faults, so a setup with its own does not inherit it.
         None => inherited.injects.filter(|_| own_faults.is_none()).cloned(),
     };
     // Inherited faults are read again, because they may refer to a parameter that the setup changes.
@@ -77,6 +79,7 @@ fn setup<'t>(
     })
 }
 
+/// Reads the `[[explain]]` tables, and returns an entry for each lock that they name.
 pub(super) fn explanations<'t>(
     reader: &mut Reader<'t>,
     entry: Option<&Entry<'t>>,
@@ -109,7 +112,7 @@ fn explanation<'t>(
     if let Some(entry) = &fails_with {
         counterexample.settings = settings(reader, entry, fails_in.is_none().then_some(parameters))?;
     }
-    let counterexample = Some(counterexample).filter(|it| *it != Counterexample::default());
+    let counterexample = Some(counterexample).filter(|written| *written != Counterexample::default());
     let (withstands, reason) = match (withstands, weak_spot) {
         (Some(reason), None) => (true, reason),
         (None, Some(reason)) if counterexample.is_some() => (false, reason),
@@ -140,8 +143,12 @@ fn settings<'t>(
     let mut settings = Vec::new();
     for piece in reader.pieces(entry, "settings such as \"lease=5s\"")? {
         for word in piece.text.split_whitespace() {
-            let key = word.split_once('=').map(|(key, _)| key).filter(|_| !word.contains(char::is_control));
-            if key.is_none_or(|key| parameters.is_some_and(|it| it.get(key).is_none())) {
+            let is_valid = match word.split_once('=') {
+                Some(_) if word.contains(char::is_control) => false,
+                Some((key, _)) => parameters.is_none_or(|parameters| parameters.get(key).is_some()),
+                None => false,
+            };
+            if !is_valid {
                 let problem = Problem::new(piece.at, format!("{word:?} does not set a parameter"));
                 reader.report(problem.label("expected key=value, as for `--set`"));
                 return None;

@@ -1,4 +1,7 @@
-//! Consumes the keys of a TOML table one by one, and reports any that remain.
+//! The tools with which scenario, design and job files are read from TOML.
+//!
+//! A [`Section`] hands out the keys of a table one by one, and reports any that remain. A [`Reader`] converts their
+//! values, and collects the problems. A *span*, or `at`, is a byte range in the file, at which an error can point.
 
 use std::ops::Range;
 
@@ -8,6 +11,9 @@ use crate::definition::keys::{Key, canonical_name};
 use crate::file::diagnostic::Problem;
 use crate::syntax::nearest::{did_you_mean, nearest};
 use crate::syntax::unknown_lock::Advice;
+
+/// The most valid names that are listed beside a suggestion. A longer list would hide one that is most likely right.
+const NAMES_BESIDE_SUGGESTION_MAX: usize = 8;
 
 /// The source text and the errors found so far.
 pub(crate) struct Reader<'t> {
@@ -68,6 +74,7 @@ impl<'t> Reader<'t> {
         );
     }
 
+    /// Reads a string. For any other value, reports what was `expected` and returns `None`.
     pub fn string(&mut self, entry: &Entry<'t>, expected: &str) -> Option<Piece<'t>> {
         let piece = self.piece(entry.value, entry.at.clone());
         if piece.is_none() {
@@ -89,6 +96,7 @@ impl<'t> Reader<'t> {
         let DeValue::String(text) = value else {
             return None;
         };
+        // A multi-line string has three quotes at each end. If escapes mislead this guess, the comparison below fails.
         let quotes = if at.len() >= text.len() + 6 { 3 } else { 1 };
         let inner = at.start + quotes..at.end.saturating_sub(quotes);
         if self.text.get(inner.clone()) == Some(text.as_ref()) {
@@ -158,8 +166,7 @@ impl Problem {
     /// Adds the nearest name, the list of valid names, or both.
     fn suggesting(mut self, typed: &str, names: &[&str], heading: &str) -> Problem {
         self.label = did_you_mean(typed, names.iter().copied());
-        // A long list would hide a suggestion that is most likely right.
-        let listed = self.label.is_none() || names.len() <= 8;
+        let listed = self.label.is_none() || names.len() <= NAMES_BESIDE_SUGGESTION_MAX;
         self.maybe_help(listed.then(|| format!("{heading}: {}", names.join(", "))))
     }
 }
@@ -170,6 +177,7 @@ pub(crate) struct Section<'t> {
     pub what: &'static str,
     /// The span at which a missing key is reported.
     pub at: Range<usize>,
+    /// The keys that the table accepts.
     keys: Vec<&'static str>,
     remaining: Vec<Entry<'t>>,
     /// Keys given in both spellings, which [`Section::finish`] reports.
@@ -248,8 +256,9 @@ impl<'t> Section<'t> {
 
     /// Returns `true` if an unknown key looks like a misspelling of `key`. [`Section::finish`] will report that.
     fn is_misspelt(&self, key: &str) -> bool {
-        let unknown = self.remaining.iter().filter(|entry| !self.keys.contains(&canonical_name(entry.key)));
-        unknown.into_iter().any(|entry| nearest(entry.key, self.keys.iter().copied()) == Some(key))
+        let mut unknown =
+            self.remaining.iter().filter(|entry| !self.keys.contains(&canonical_name(entry.key)));
+        unknown.any(|entry| nearest(entry.key, self.keys.iter().copied()) == Some(key))
     }
 
     /// Reports duplicate and unconsumed keys.

@@ -21,8 +21,9 @@ impl<'t> FaultParser<'_, 't, '_> {
         match entry.value {
             DeValue::String(_) => {
                 let piece = self.reader.string(entry, AT)?;
-                let begin = piece.text.trim_start();
-                if begin.starts_with(|c: char| c == '$' || c == '-' || c == '.' || c.is_ascii_digit()) {
+                // A time starts like a number or a `$parameter`. Anything else names an event.
+                let starts_time = |first: char| matches!(first, '$' | '-' | '.') || first.is_ascii_digit();
+                if piece.text.trim_start().starts_with(starts_time) {
                     let whole = piece.part(0..piece.text.len());
                     return Some(Trigger::Time {
                         ns: self.scope.number_in(self.reader, &whole, keys::TIME)?,
@@ -32,6 +33,7 @@ impl<'t> FaultParser<'_, 't, '_> {
             }
             DeValue::Table(table) => {
                 let at_keys = distinct(names(POINT_KEYS).chain(names(EVENT_KEYS)));
+                // The methods take their keys from `self.section`, so it is this inner table for the moment.
                 let outer = std::mem::replace(
                     &mut self.section,
                     Section::new("`at`", at_keys, table, entry.at.clone()),

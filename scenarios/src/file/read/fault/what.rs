@@ -11,6 +11,7 @@ use crate::file::diagnostic::Problem;
 use crate::syntax::quantity::Span;
 
 impl FaultParser<'_, '_, '_> {
+    /// Reads the keys of one kind of fault. Returns `None` after an error.
     pub(super) fn what(&mut self, kind: &FaultKindInfo) -> Option<FaultKind<Number>> {
         let keys = kind.own_keys();
         if kind.needs_one && keys.iter().all(|key| !self.section.has(key)) {
@@ -20,12 +21,14 @@ impl FaultParser<'_, '_, '_> {
             self.reader.report(problem.help(format!("for example: {}", keys[0].line())));
             return None;
         }
+        // `map` cannot fail, so an invalid number becomes a 0, and the result is discarded at the end.
         let mut is_complete = true;
         let what = kind.what.map(&mut |key| {
             let number = self.number(key);
             is_complete &= number.is_some();
             number.unwrap_or_else(|| Number::within(Span::exactly(0)))
         });
+        // The indices follow the order of `words` in the table of kinds.
         let words = kind.words;
         let mut action = Action::from(what);
         match &mut action {
@@ -62,6 +65,7 @@ impl FaultParser<'_, '_, '_> {
         Some(())
     }
 
+    /// Reads the target at the other end of a connection.
     fn other_end(&mut self, key: &Key) -> Option<Target> {
         let entry = self.section.require(self.reader, key)?;
         self.target(&entry)

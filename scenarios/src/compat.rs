@@ -1,4 +1,4 @@
-//! Deprecated names, re-exported at their original paths.
+//! Deprecated names and methods, kept at their original paths so that code written for a release still compiles.
 #![allow(deprecated)]
 
 #[doc(hidden)]
@@ -25,7 +25,10 @@ impl crate::SeedResult {
     pub fn is_stuck(&self) -> bool {
         use crate::execution::obstacle::Obstacle;
         let counts = &self.analysis.counts;
-        let is_dead_client = |it: &Obstacle| matches!(it, Obstacle::Dead(name) if fencepost_models::internal::is_client_name(name));
+        let is_dead_client = |obstacle: &Obstacle| match obstacle {
+            Obstacle::Dead(name) => fencepost_models::internal::is_client_name(name),
+            _ => false,
+        };
         self.is_cut_off()
             || counts.jobs_given_up > counts.jobs_unknown
             || self.analysis.waiting_at_end > 0

@@ -35,13 +35,16 @@ pub(crate) fn interval_ns(expression: &str) -> Result<i64, String> {
     let (seconds, minutes, hours) = (values(second, 0..=59)?, values(minute, 0..=59)?, values(hour, 0..=23)?);
     // The calendar decides on which days such a job runs, so only the gaps within a day are known.
     let follows_calendar = ![day, month].iter().all(|field| ["*", "?", "*/1", "1/1"].contains(field))
+        // `L` and `#` select the last or the nth such weekday of a month.
         || weekday.contains(['l', '#']);
     let days = if follows_calendar { BTreeSet::from_iter(0..7) } else { weekdays(weekday)? };
+    // List every run of one week, in seconds from its start and in ascending order.
     let mut runs_s = vec![0];
     for (field, unit_s) in [(days, DAY_S), (hours, 3_600), (minutes, 60), (seconds, 1)] {
         runs_s =
             runs_s.iter().flat_map(|at_s| field.iter().map(move |value| at_s + value * unit_s)).collect();
     }
+    // The last gap ends with the first run of the next week.
     runs_s.push(runs_s[0] + WEEK_S);
     let gaps_s = BTreeSet::from_iter(runs_s.windows(2).map(|pair| pair[1] - pair[0]));
     let shortest_ns = gaps_s.first().expect("every field has a value") * SECOND;
@@ -56,12 +59,14 @@ pub(crate) fn interval_ns(expression: &str) -> Result<i64, String> {
 
 /// Returns `true` if some expression has this interval. A step starts again in each minute, hour or day.
 pub(crate) fn has_interval(ns: i64) -> bool {
-    let divides = |(unit_s, whole_s): (i64, i64)| ns % (unit_s * SECOND) == 0 && whole_s * SECOND % ns == 0;
-    [(1, 60), (60, 3_600), (3_600, DAY_S), (DAY_S, WEEK_S)].into_iter().any(divides)
+    let steps_s = [(1, 60), (60, 3_600), (3_600, DAY_S), (DAY_S, WEEK_S)];
+    // The interval must be a whole number of one field's unit, and must divide the period of that field.
+    steps_s.into_iter().any(|(unit_s, period_s)| ns % (unit_s * SECOND) == 0 && period_s * SECOND % ns == 0)
 }
 
 /// Returns the days since Sunday, which is written as either 0 or 7.
 fn weekdays(field: &str) -> Result<BTreeSet<i64>, String> {
+    // Sunday is 0 at the start of a range, and 7 elsewhere, so that both `sun-sat` and `mon-sun` ascend.
     let field = field.replace(['?', '*'], "1-7").replace("sun-", "0-");
     let numbered =
         WEEKDAYS.iter().zip(1..).fold(field, |text, (name, day)| text.replace(name, &day.to_string()));
@@ -77,6 +82,7 @@ fn values(field: &str, allowed: RangeInclusive<i64>) -> Result<BTreeSet<i64>, St
         let (first, last) = match range.split_once('-') {
             _ if range == "*" => (lowest, highest),
             Some((first, last)) => (number(first)?, number(last)?),
+            // `a/step` continues to the end of the field.
             None => (number(range)?, if step.is_some() { highest } else { number(range)? }),
         };
         let step: usize = step.unwrap_or("1").parse().ok()?;

@@ -44,10 +44,11 @@ fn starts_with_spacing(text: &str) -> bool {
     text.starts_with(['\t', '\n']) || text.starts_with("\r\n")
 }
 
+/// Returns `true` if `text` starts with an SGR sequence, which sets colours and styles, that does not hide text.
 fn starts_with_style(text: &str) -> bool {
-    let attributes = text.strip_prefix("\u{1b}[").and_then(|rest| rest.split_once('m'));
-    attributes
-        .is_some_and(|(list, _)| list.split(';').all(|it| it.parse().is_ok_and(|code: u8| code != CONCEAL)))
+    let Some(sequence) = text.strip_prefix("\u{1b}[") else { return false };
+    let Some((attributes, _)) = sequence.split_once('m') else { return false };
+    attributes.split(';').all(|attribute| attribute.parse().is_ok_and(|code: u8| code != CONCEAL))
 }
 
 /// Runners trim a line before they parse it, so indentation does not count.

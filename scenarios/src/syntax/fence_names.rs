@@ -26,6 +26,7 @@ pub(crate) fn flags_for_json(command: &str) -> String {
     renamed(command, |mode| info(mode).name)
 }
 
+/// Rewrites the word after each `--fence` with `name`.
 fn renamed(flags: &str, name: fn(FenceMode) -> &'static str) -> String {
     let mut words = Vec::from_iter(flags.split(' '));
     for index in 1..words.len() {

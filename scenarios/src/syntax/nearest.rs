@@ -29,7 +29,7 @@ pub fn did_you_mean<'c>(name: &str, candidates: impl IntoIterator<Item = &'c str
     nearest(name, candidates).map(|candidate| format!("did you mean `{candidate}`?"))
 }
 
-/// Sorts candidates by their similarity to `name`, most similar first.
+/// Sorts candidates by their similarity to `name`: the [`nearest`] first, then those that contain it, then the others.
 pub(crate) fn closest<'c>(name: &str, mut candidates: Vec<&'c str>) -> Vec<&'c str> {
     let typed = folded(name);
     let best = nearest(name, candidates.iter().copied());
@@ -41,6 +41,7 @@ pub(crate) fn closest<'c>(name: &str, mut candidates: Vec<&'c str>) -> Vec<&'c s
     candidates
 }
 
+/// Returns a name in lower case, with `-` as its only separator.
 pub(super) fn folded(name: &str) -> String {
     name.to_lowercase().replace(['_', ' '], "-")
 }

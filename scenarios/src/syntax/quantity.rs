@@ -207,6 +207,7 @@ impl QuantityError {
         self
     }
 
+    /// Moves the range, from a position in a part of the text to one in all of it.
     fn shifted(mut self, by: usize) -> QuantityError {
         self.at = self.at.start + by..self.at.end + by;
         self
@@ -250,6 +251,7 @@ fn suggest_missing_unit(error: QuantityError, kind: Kind, text: &str, dots: usiz
     }
 }
 
+/// Parses the single value in a `part` of `text`. An error's range refers to all of `text`.
 fn value(kind: Kind, text: &str, part: Range<usize>) -> Result<i64, QuantityError> {
     let raw = &text[part.clone()];
     let start = part.start + (raw.len() - raw.trim_start_matches(' ').len());
@@ -315,6 +317,7 @@ fn all_units() -> String {
     UNITS.map(|(name, _)| name).join(", ")
 }
 
+/// Explains a missing or unknown unit. The ranges locate the number and the unit in `word`.
 fn unit_error(word: &str, number_at: Range<usize>, unit_at: Range<usize>) -> QuantityError {
     let (number, unit, all) = (&word[number_at.clone()], &word[unit_at.clone()], all_units());
     if unit.is_empty() {
@@ -347,9 +350,9 @@ pub fn written_duration(ns: i64) -> String {
     // Use minutes and hours only for exact multiples, to avoid output such as `0.1083h`.
     for (unit, unit_ns) in UNITS.iter().rev() {
         let unit_ns = unit_ns.unsigned_abs();
-        let even = magnitude.is_multiple_of(unit_ns);
-        let decimal = !matches!(*unit, "min" | "h");
-        if magnitude < unit_ns || !(even || decimal) {
+        let is_multiple = magnitude.is_multiple_of(unit_ns);
+        let allows_fraction = !matches!(*unit, "min" | "h");
+        if magnitude < unit_ns || !(is_multiple || allows_fraction) {
             continue;
         }
         let (whole, rest) = (magnitude / unit_ns, magnitude % unit_ns);

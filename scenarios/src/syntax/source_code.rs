@@ -46,9 +46,11 @@ const CASTS: &str = "int int32 int64 long float duration parse parseduration dat
 /// The result of an expression. Numbers are multiples of [`ONE`], and times are in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Value {
+    /// A number without a unit.
     Number(i128),
     /// A number that the code has converted from a time, with its unit.
     Count(i128, i64),
+    /// A length of time.
     Time(i128),
     /// `5.minutes`, which Ruby passes to a library as a number of seconds.
     Suffixed(i128),
@@ -95,53 +97,57 @@ pub(crate) fn duration(text: &str, unit_ns: Option<i64>) -> Result<Span> {
 }
 
 impl Value {
-    /// Returns the size, and whether that is a time.
-    fn parts(self) -> (i128, bool) {
+    /// Returns a number in multiples of [`ONE`], or a time in nanoseconds.
+    fn size(self) -> i128 {
         match self {
-            Value::Number(size) | Value::Count(size, _) => (size, false),
-            Value::Time(ns) | Value::Suffixed(ns) => (ns, true),
-            Value::Unit(ns) => (ns.into(), true),
+            Value::Number(size) | Value::Count(size, _) | Value::Time(size) | Value::Suffixed(size) => size,
+            Value::Unit(ns) => ns.into(),
         }
     }
 
-    /// Returns the result of arithmetic on `self` and `other`.
+    fn is_time(self) -> bool {
+        matches!(self, Value::Time(_) | Value::Suffixed(_) | Value::Unit(_))
+    }
+
+    /// Gives `size`, the result of arithmetic on `self` and `other`, the type that follows from theirs.
     fn combined(self, other: Value, size: i128) -> Value {
         match (self, other) {
             (Value::Suffixed(_), _) | (_, Value::Suffixed(_)) => Value::Suffixed(size),
-            _ if self.parts().1 || other.parts().1 => Value::Time(size),
+            _ if self.is_time() || other.is_time() => Value::Time(size),
             _ => Value::Number(size),
         }
     }
 
     fn plus(self, other: Value) -> Result<Value> {
-        let ((left, is_time), (right, is_other_time)) = (self.parts(), other.parts());
-        match is_time == is_other_time {
-            true => Ok(self.combined(other, left.checked_add(right).ok_or(Refusal::Inexact)?)),
-            false => Err(Refusal::Malformed),
+        if self.is_time() != other.is_time() {
+            return Err(Refusal::Malformed);
         }
+        Ok(self.combined(other, self.size().checked_add(other.size()).ok_or(Refusal::Inexact)?))
     }
 
     fn times(self, other: Value) -> Result<Value> {
-        match (self.parts(), other.parts()) {
-            ((_, true), (_, true)) => Err(Refusal::Malformed),
-            ((left, _), (right, _)) => Ok(self.combined(other, scaled(left, right, ONE.into())?)),
+        if self.is_time() && other.is_time() {
+            return Err(Refusal::Malformed);
         }
+        Ok(self.combined(other, scaled(self.size(), other.size(), ONE.into())?))
     }
 
     fn divided_by(self, other: Value) -> Result<Value> {
-        let ((dividend, is_time), (divisor, false)) = (self.parts(), other.parts()) else {
+        if other.is_time() {
             return Err(Refusal::Malformed);
-        };
-        let quotient = scaled(dividend, ONE.into(), divisor)?;
+        }
+        let quotient = scaled(self.size(), ONE.into(), other.size())?;
         // Some languages truncate the quotient of two numbers, and others do not.
-        let is_certain = is_time || quotient % i128::from(ONE) == 0;
+        let is_certain = self.is_time() || quotient % i128::from(ONE) == 0;
         is_certain.then(|| self.combined(other, quotient)).ok_or(Refusal::Inexact)
     }
 
     /// Converts a time to a number of units.
     fn counted_in(self, unit_ns: i64) -> Result<Value> {
-        let (ns, true) = self.parts() else { return Err(Refusal::Malformed) };
-        Ok(Value::Count(scaled(ns, ONE.into(), unit_ns.into())?, unit_ns))
+        if !self.is_time() {
+            return Err(Refusal::Malformed);
+        }
+        Ok(Value::Count(scaled(self.size(), ONE.into(), unit_ns.into())?, unit_ns))
     }
 
     /// Returns the time that a setting takes this value for, if a bare number is in `unit_ns`.
@@ -153,7 +159,7 @@ impl Value {
                 scaled(count, unit_ns.into(), ONE.into())
             }
             (Value::Number(_), None) => Err(Refusal::NoUnit),
-            (time, _) => Ok(time.parts().0),
+            (time, _) => Ok(time.size()),
         }
     }
 }
@@ -164,6 +170,7 @@ fn scaled(size: i128, factor: i128, divisor: i128) -> Result<i128> {
     product.map(|product| product / divisor).ok_or(Refusal::Inexact)
 }
 
+/// A recursive-descent parser that evaluates as it reads. Its methods are named after the rules of the grammar.
 struct Parser<'t> {
     rest: &'t str,
 }
@@ -171,7 +178,9 @@ struct Parser<'t> {
 impl<'t> Parser<'t> {
     /// Consumes `token` if it comes next.
     fn skip(&mut self, token: &str) -> bool {
-        self.rest.trim_start().strip_prefix(token).inspect(|rest| self.rest = rest).is_some()
+        let Some(rest) = self.rest.trim_start().strip_prefix(token) else { return false };
+        self.rest = rest;
+        true
     }
 
     fn expect(&mut self, token: &str) -> Result<()> {
@@ -191,8 +200,10 @@ impl<'t> Parser<'t> {
         let mut arguments = Vec::new();
         while arguments.is_empty() || self.skip(",") {
             let start = self.rest;
-            let keyword = Some(self.word()).filter(|_| self.skip("="));
+            let word = self.word();
+            let keyword = self.skip("=").then_some(word);
             if keyword.is_none() {
+                // The word was the start of the value.
                 self.rest = start;
             }
             arguments.push((keyword, self.sum()?));
@@ -211,15 +222,18 @@ impl<'t> Parser<'t> {
     fn product(&mut self) -> Result<Value> {
         let mut product = self.chain()?;
         loop {
-            product = match () {
-                () if self.skip("*") => product.times(self.chain()?)?,
-                () if self.skip("/") => product.divided_by(self.chain()?)?,
-                () => return Ok(product),
-            };
+            if self.skip("*") {
+                product = product.times(self.chain()?)?;
+            } else if self.skip("/") {
+                product = product.divided_by(self.chain()?)?;
+            } else {
+                return Ok(product);
+            }
         }
     }
 
     fn chain(&mut self) -> Result<Value> {
+        // Casts, `new` and PHP's global namespace do not change the value.
         while ["(int)", "(long)", "new ", "\\"].iter().any(|noise| self.skip(noise)) {}
         let mut value = match self.rest.trim_start().chars().next() {
             Some('0'..='9') => Some(self.number()?),
@@ -240,11 +254,9 @@ impl<'t> Parser<'t> {
     /// Reads `30_000L`, `1.5` or `60e3`.
     fn number(&mut self) -> Result<Value> {
         let mut digits = self.word().to_owned();
-        if self
-            .rest
-            .strip_prefix('.')
-            .is_some_and(|rest| rest.starts_with(|digit: char| digit.is_ascii_digit()))
-        {
+        // In `5.minutes`, the dot starts a member and not a fraction.
+        let after_dot = self.rest.strip_prefix('.').unwrap_or_default();
+        if after_dot.starts_with(|next: char| next.is_ascii_digit()) {
             self.skip(".");
             digits = format!("{digits}.{}", self.word());
         }
@@ -256,6 +268,7 @@ impl<'t> Parser<'t> {
             return Err(Refusal::Malformed);
         };
         let power = |exponent: u32| 10_i128.checked_pow(exponent).ok_or(Refusal::Inexact);
+        // The 9 converts to multiples of `ONE`.
         scaled(size, power(exponent.saturating_add(9))?, power(fraction.len() as u32)?).map(Value::Number)
     }
 
@@ -291,15 +304,18 @@ fn unknown(name: &str) -> Refusal {
     Refusal::Unknown(name.to_owned())
 }
 
+/// Returns `true` if `name` is one of `names`, which are separated by spaces.
 fn is_among(names: &str, name: &str) -> bool {
     names.split(' ').any(|known| known == name)
 }
 
+/// Returns the length of the unit with this lower-case name, in the singular or the plural.
 fn unit_ns(name: &str) -> Option<i64> {
     let singular = name.strip_suffix('s').unwrap_or(name);
     UNITS.iter().find(|(names, _)| names.contains(&singular)).map(|(_, ns)| *ns)
 }
 
+/// Returns the length of the unit that `name` has after one of `prefixes`, as in `ofminutes`.
 fn unit_after(prefixes: &[&str], name: &str) -> Option<i64> {
     prefixes.iter().find_map(|prefix| unit_ns(name.strip_prefix(prefix)?))
 }
@@ -329,7 +345,7 @@ fn method(value: Value, name: &str, is_call: bool, arguments: &[Argument<'_>]) -
         (Value::Number(_) | Value::Count(..), "toi" | "toint" | "tolong", []) => Ok(value),
         (Value::Number(_), "toduration", [(None, unit @ Value::Unit(_))]) => value.times(*unit),
         (Value::Number(_), _, []) => {
-            value.times(Value::Unit(unit_ns(name)?)).map(|time| Value::Suffixed(time.parts().0))
+            value.times(Value::Unit(unit_ns(name)?)).map(|time| Value::Suffixed(time.size()))
         }
         (Value::Unit(_), _, [(None, count)]) => {
             let unit_ns = unit_after(&["to"], name)?;

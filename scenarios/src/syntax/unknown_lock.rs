@@ -8,9 +8,10 @@ use fencepost_models::catalogue;
 use super::lock_names;
 use super::nearest::{closest, folded, nearest};
 
+/// The caveat for a library that is not modelled, but resembles a lock that is.
 const NEAREST: &str = " as the nearest model, or test your own code with `fencepost audit --job`";
 
-/// Products by their names, each with the locks that model it and a caveat.
+/// The known products. Each has its names, separated by spaces, the locks that model it, and a caveat.
 const PRODUCTS: &[(&str, &[&str], &str)] = &[
     ("valkey", &["redis", "redis-sentinel"], ""),
     ("sentinel", &["redis-sentinel"], ""),
@@ -75,70 +76,94 @@ impl fmt::Display for Advice {
 }
 
 impl Advice {
+    /// Explains an unknown name of a lock.
     pub(crate) fn on_lock(name: &str) -> Advice {
-        let names = lock_names::all();
-        let typo = || {
-            let library =
-                nearest(name, names.iter().copied().chain(libraries())).filter(|it| !names.contains(it));
-            let near = is_near(name, &names).then(|| closest(name, names.clone())[..3].to_vec());
-            Some(format!("did you mean {}?", either("", &library.map(|it| vec![it]).or(near)?)))
-        };
-        Advice::of(name, "", typo, "`fencepost list locks` shows all locks")
+        Advice::of(name, "", || lock_typo(name), "`fencepost list locks` shows all locks")
     }
 
+    /// Explains an unknown argument of `--library`. A suggested lock is shown with the flag that selects it.
     pub(crate) fn on_library(name: &str) -> Advice {
-        let typo = || {
-            let (names, locks) = (Vec::from_iter(libraries()), lock_names::all());
-            // The system is modelled, but its name says nothing about the library.
-            let has_system = catalogue::families().any(|it| it.name == first_word(&folded(name)));
-            if nearest(name, libraries()).is_some() || !has_system && is_near(name, &names) {
-                return Some(format!("did you mean {}?", either("", &closest(name, names)[..2])));
-            }
-            // A common first word makes unrelated names look alike.
-            let is_alike = |lock: &&str| nearest(after_first_word(name), [after_first_word(lock)]).is_some();
-            nearest(name, locks).filter(is_alike).map(|lock| format!("did you mean `--lock {lock}`?"))
-        };
-        Advice::of(name, "--lock ", typo, "`fencepost list libraries` shows all libraries")
+        Advice::of(name, "--lock ", || library_typo(name), "`fencepost list libraries` shows all libraries")
     }
 
+    /// `flag` precedes the locks that model a product, and `list` says where to find all valid names.
     fn of(name: &str, flag: &str, typo: impl Fn() -> Option<String>, list: &str) -> Advice {
-        let name = folded(name);
-        let name = name.trim_end_matches('*');
-        if let Some(reason) = misplaced(name) {
-            return Advice { reason, help: list.to_owned() };
-        }
-        let bare = ["aws-", "amazon-"].iter().find_map(|it| name.strip_prefix(it)).unwrap_or(name);
-        let is_unmodelled = bare.split('-').any(|word| UNMODELLED.split(' ').any(|it| it == word));
-        let alike =
-            || product(first_word(bare), flag).or_else(|| product(nearest(bare, product_names())?, flag));
-        let guess = || typo().or_else(alike).filter(|_| !is_unmodelled);
-        match product(bare, flag).or_else(|| product(bare.strip_prefix("redis-")?, flag)).or_else(guess) {
+        match suggestion(name, flag, typo) {
             Some(reason) => Advice { reason, help: list.to_owned() },
             None => Advice { reason: "it is not modelled".to_owned(), help: format!("{NOT_MODELLED}{list}") },
         }
     }
 }
 
+/// Returns what to use instead of `name`, or `None` if nothing models it. Exact matches come before guesses.
+fn suggestion(name: &str, flag: &str, typo: impl Fn() -> Option<String>) -> Option<String> {
+    let name = folded(name);
+    let name = name.trim_end_matches('*');
+    if let Some(reason) = misplaced(name) {
+        return Some(reason);
+    }
+    let bare = ["aws-", "amazon-"].iter().find_map(|vendor| name.strip_prefix(vendor)).unwrap_or(name);
+    if let Some(reason) = product(bare, flag).or_else(|| product(bare.strip_prefix("redis-")?, flag)) {
+        return Some(reason);
+    }
+    if bare.split('-').any(|word| UNMODELLED.split(' ').any(|system| system == word)) {
+        return None;
+    }
+    typo()
+        .or_else(|| product(first_word(bare), flag))
+        .or_else(|| product(nearest(bare, product_names())?, flag))
+}
+
+/// Suggests the library of which `name` is a typo, or else the three most similar locks if any is near.
+fn lock_typo(name: &str) -> Option<String> {
+    let locks = lock_names::all();
+    let meant = match nearest(name, locks.iter().copied().chain(libraries())) {
+        Some(library) if !locks.contains(&library) => vec![library],
+        _ if is_near(name, &locks) => closest(name, locks)[..3].to_vec(),
+        _ => return None,
+    };
+    Some(format!("did you mean {}?", either("", &meant)))
+}
+
+/// Suggests the two most similar libraries if any is near, or else the lock of which `name` is a typo.
+fn library_typo(name: &str) -> Option<String> {
+    let (names, locks) = (Vec::from_iter(libraries()), lock_names::all());
+    // A first word such as `redis` names a modelled system, and says nothing about the library.
+    let has_system = catalogue::families().any(|family| family.name == first_word(&folded(name)));
+    if nearest(name, libraries()).is_some() || !has_system && is_near(name, &names) {
+        return Some(format!("did you mean {}?", either("", &closest(name, names)[..2])));
+    }
+    // A common first word makes unrelated names look alike.
+    let is_alike = |lock: &&str| nearest(after_first_word(name), [after_first_word(lock)]).is_some();
+    nearest(name, locks).filter(is_alike).map(|lock| format!("did you mean `--lock {lock}`?"))
+}
+
 /// Explains a known client followed by a deployment on which it does not run, or by an unknown one.
 fn misplaced(name: &str) -> Option<String> {
     let (client, product) = name.split_once('@')?;
     let client = catalogue::lock(client)?;
-    let modelled = PRODUCTS.iter().find(|(names, ..)| names.split(' ').any(|it| it == product));
+    // `redisson@elasticache` names a product where its deployment belongs.
+    let modelled = PRODUCTS.iter().find(|(names, ..)| names.split(' ').any(|alias| alias == product));
     if let Some((_, [lock], caveat)) = modelled
-        && let Some(deployment) = catalogue::lock(lock).and_then(|it| it.profile().deployment)
+        && let Some(deployment) = catalogue::lock(lock).and_then(|lock| lock.profile().deployment)
         && let Some(placed) = catalogue::place(client, deployment.name)
     {
         return Some(format!("use `{}`{caveat}", placed.name));
     }
-    let places = catalogue::deployments().into_iter().map(|it| it.name);
-    Some(match Vec::from_iter(places.filter(|it| catalogue::place(client, it).is_some())).as_slice() {
+    let deployments = catalogue::deployments().into_iter().map(|deployment| deployment.name);
+    let places = Vec::from_iter(deployments.filter(|name| catalogue::place(client, name).is_some()));
+    Some(match places.as_slice() {
         [] | [_] => format!("`{}` is modelled only on its own servers", client.name),
         places => format!("`{}` runs on the deployment {}", client.name, either("", places)),
     })
 }
 
+/// Returns the names of the libraries that no custom lock has hidden.
 fn libraries() -> impl Iterator<Item = &'static str> {
-    catalogue::libraries().iter().map(|it| it.lock.name).filter(|name| catalogue::library(name).is_some())
+    catalogue::libraries()
+        .iter()
+        .map(|library| library.lock.name)
+        .filter(|name| catalogue::library(name).is_some())
 }
 
 fn product_names() -> impl Iterator<Item = &'static str> {
@@ -147,9 +172,11 @@ fn product_names() -> impl Iterator<Item = &'static str> {
 
 /// Names the locks that model a product. Returns `None` for any other name, or if a custom lock has hidden them.
 fn product(name: &str, flag: &str) -> Option<String> {
-    let (_, locks, caveat) = PRODUCTS.iter().find(|(names, ..)| names.split(' ').any(|it| it == name))?;
+    let (_, locks, caveat) =
+        PRODUCTS.iter().find(|(names, ..)| names.split(' ').any(|alias| alias == name))?;
     let is_offered = |lock: &&str| {
-        catalogue::built_in_locks().any(|it| it.name == *lock) || catalogue::library(lock).is_some()
+        catalogue::built_in_locks().any(|built_in| built_in.name == *lock)
+            || catalogue::library(lock).is_some()
     };
     locks.iter().all(is_offered).then(|| format!("use {}{caveat}", either(flag, locks)))
 }
@@ -157,7 +184,7 @@ fn product(name: &str, flag: &str) -> Option<String> {
 /// Returns `true` if `name` is a typo of one of `names`, or begins with the same word.
 fn is_near(name: &str, names: &[&str]) -> bool {
     nearest(name, names.iter().copied()).is_some()
-        || names.iter().any(|it| first_word(it) == first_word(&folded(name)))
+        || names.iter().any(|known| first_word(known) == first_word(&folded(name)))
 }
 
 fn first_word(name: &str) -> &str {
@@ -168,6 +195,7 @@ fn after_first_word(name: &str) -> &str {
     name.split_once('-').map_or(name, |(_, rest)| rest)
 }
 
+/// Lists names in backticks, each after `flag`, with "or" before the last.
 fn either(flag: &str, names: &[&str]) -> String {
     let mut names: Vec<String> = names.iter().map(|name| format!("`{flag}{name}`")).collect();
     let last = names.pop().unwrap_or_default();

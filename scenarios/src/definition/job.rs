@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use crate::definition::address::AddressPattern;
 use crate::definition::storage::Storage;
-use crate::syntax::nearest::did_you_mean;
+use crate::syntax::nearest::{after_colon, did_you_mean};
 use crate::syntax::quantity::{self, Kind, nanos, written_duration};
 pub use request::{CannedResponse, Preparation, Trigger, fill_placeholders, sql_verb};
 pub use schedule::{Schedule, Switches};
@@ -422,13 +422,8 @@ impl Condition {
         let all = || Condition::ALL.into_iter().filter(|condition| condition.is_caution() == is_caution);
         all().find(|condition| condition.name() == name.trim()).ok_or_else(|| {
             let names = Vec::from_iter(all().map(Condition::name).chain(other_values.iter().copied()));
-            let nearest =
-                did_you_mean(name, names.iter().copied()).map(|suggestion| format!(": {suggestion}"));
-            format!(
-                "that is not one of its values{}\navailable: {}",
-                nearest.unwrap_or_default(),
-                names.join(", ")
-            )
+            let nearest = after_colon(&did_you_mean(name, names.iter().copied()));
+            format!("that is not one of its values{nearest}\navailable: {}", names.join(", "))
         })
     }
 }

@@ -14,7 +14,7 @@ use crate::definition::scenario::{Row, SEEDS_MAX, Scenario};
 use crate::syntax::distinct::distinct;
 use crate::syntax::fence_names::{fence_label, fence_labels};
 use crate::syntax::lock_names;
-use crate::syntax::nearest::did_you_mean;
+use crate::syntax::nearest::{after_colon, did_you_mean};
 use crate::syntax::unknown_lock::Advice;
 
 pub use crate::compat::selection::*;
@@ -56,7 +56,7 @@ pub struct Selection {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SelectionError {
     /// A name is unknown.
-    #[error("there is no {what} `{name}`{}\n{}", nearest.as_ref().map(|suggestion| format!(": {suggestion}")).unwrap_or_default(), alternatives(what, name, all))]
+    #[error("there is no {what} `{name}`{}\n{}", after_colon(nearest), alternatives(what, name, all))]
     Unknown {
         /// Lock, fence or workload.
         what: &'static str,

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use fencepost_checker::history::FenceMode;
 
-use crate::syntax::nearest::did_you_mean;
+use crate::syntax::nearest::{after_colon, did_you_mean};
 
 /// The system that holds the data which a lock protects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,8 +66,7 @@ impl FromStr for Storage {
             other => other.to_owned(),
         };
         Storage::ALL.iter().copied().find(|storage| storage.name() == name).ok_or_else(|| {
-            let nearest =
-                did_you_mean(&name, names()).map(|suggestion| format!(": {suggestion}")).unwrap_or_default();
+            let nearest = after_colon(&did_you_mean(&name, names()));
             format!(
                 "there is no storage `{text}`{nearest}\navailable: {}",
                 Vec::from_iter(names()).join(", ")

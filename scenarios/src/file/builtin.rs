@@ -10,9 +10,9 @@ use thiserror::Error;
 
 use crate::definition::scenario::Scenario;
 use crate::file::diagnostic::ScenarioError;
-use crate::file::folder::{self, Contents};
+use crate::file::folder::{self, Contents, FILE_BYTES_MAX};
 use crate::file::prune;
-use crate::syntax::nearest::did_you_mean;
+use crate::syntax::nearest::{after_colon, did_you_mean};
 use crate::syntax::shell::STDIN;
 
 #[doc(hidden)]
@@ -133,9 +133,6 @@ const MATRIX: &[Builtin] = builtin![
 /// Pairs of alias and scenario name.
 const ALIASES: &[(&str, &str)] = &[("lost-aof-fsync", "lost-fsync")];
 
-/// The size limit of a scenario file. Real ones are a page or two long.
-const FILE_BYTES_MAX: u64 = 1 << 20;
-
 impl Builtin {
     /// Parses the scenario.
     pub fn scenario(&self) -> Result<Scenario, ScenarioError> {
@@ -195,7 +192,7 @@ pub fn find(name: &str) -> Option<&'static Builtin> {
 #[derive(Debug, Error)]
 pub enum LoadError {
     /// No built-in scenario has this name.
-    #[error("there is no scenario `{name}`{}\n{ways_on}", suggestion(.nearest))]
+    #[error("there is no scenario `{name}`{}\n{ways_on}", after_colon(.nearest))]
     Unknown {
         name: String,
         /// A "did you mean" suggestion.
@@ -230,10 +227,6 @@ pub enum LoadError {
     /// The file is not a valid scenario.
     #[error(transparent)]
     Invalid(#[from] ScenarioError),
-}
-
-fn suggestion(nearest: &Option<String>) -> String {
-    nearest.as_ref().map(|suggestion| format!(": {suggestion}")).unwrap_or_default()
 }
 
 fn unknown_name_hint(name: &str) -> String {

@@ -16,8 +16,8 @@ use crate::syntax::shell::quoted;
 const SHOWN_MAX: usize = 20;
 /// The maximum number of unrelated files listed, enough to recognize the directory.
 const OTHERS_MAX: usize = 5;
-/// The size limit of a scenario file: see [`builtin::load`](crate::builtin::load).
-const FILE_BYTES_MAX: u64 = 1 << 20;
+/// The size limit of a scenario file. Real ones are a page or two long.
+pub(super) const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// A summary of a directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -8,7 +8,7 @@ use super::{edit, migrate};
 use crate::definition::parameters::{Parameter, has_own_default, is_plain, scales};
 use crate::definition::scenario::Scenario;
 use crate::file::diagnostic::ScenarioError;
-use crate::syntax::nearest::did_you_mean;
+use crate::syntax::nearest::{after_colon, did_you_mean};
 use crate::syntax::quantity::{self, Kind, Span};
 
 /// An error from overriding a parameter.
@@ -19,7 +19,7 @@ pub enum SetError {
     #[error("--set {flag}: expected key=value, such as `--set lease=20s`")]
     NoValue { flag: String },
     /// The scenario has no such parameter.
-    #[error("--set {flag}: scenario `{scenario}` has no parameter `{key}`{}\nit has: {keys}", suggestion(.help))]
+    #[error("--set {flag}: scenario `{scenario}` has no parameter `{key}`{}\nit has: {keys}", after_colon(.help))]
     UnknownKey {
         flag: String,
         /// The part before the `=`.
@@ -45,10 +45,6 @@ pub enum SetError {
         /// The resulting parse error.
         error: Box<ScenarioError>,
     },
-}
-
-fn suggestion(help: &Option<String>) -> String {
-    help.as_ref().map(|help| format!(": {help}")).unwrap_or_default()
 }
 
 fn help_line(help: &Option<String>) -> String {

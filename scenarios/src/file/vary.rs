@@ -6,7 +6,7 @@ use thiserror::Error;
 use crate::definition::parameters::{DEPLOYMENT, Parameter};
 use crate::definition::scenario::Scenario;
 use crate::file::overrides::SetError;
-use crate::syntax::nearest::did_you_mean;
+use crate::syntax::nearest::{after_colon, did_you_mean};
 use crate::syntax::quantity::{self, Kind};
 
 /// The maximum number of values in a sweep, which keeps its table readable.
@@ -33,7 +33,7 @@ pub enum VaryError {
     )]
     NoValues(String),
     /// The scenario has no such parameter.
-    #[error("--vary {flag}: scenario `{scenario}` has no parameter `{key}`{}\nit has: {keys}", help.as_ref().map(|suggestion| format!(": {suggestion}")).unwrap_or_default())]
+    #[error("--vary {flag}: scenario `{scenario}` has no parameter `{key}`{}\nit has: {keys}", after_colon(.help))]
     UnknownKey {
         flag: String,
         /// The part before the `=`.

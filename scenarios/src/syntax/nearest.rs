@@ -29,6 +29,11 @@ pub fn did_you_mean<'c>(name: &str, candidates: impl IntoIterator<Item = &'c str
     nearest(name, candidates).map(|candidate| format!("did you mean `{candidate}`?"))
 }
 
+/// Formats a suggestion to follow an error message on the same line. It is empty if there is none.
+pub(crate) fn after_colon(suggestion: &Option<String>) -> String {
+    suggestion.as_ref().map(|suggestion| format!(": {suggestion}")).unwrap_or_default()
+}
+
 /// Sorts candidates by their similarity to `name`: the [`nearest`] first, then those that contain it, then the others.
 pub(crate) fn closest<'c>(name: &str, mut candidates: Vec<&'c str>) -> Vec<&'c str> {
     let typed = folded(name);

@@ -9,7 +9,7 @@ use fencepost_models::internal::advice;
 
 use crate::syntax::bound::Bound;
 use crate::syntax::distinct::distinct;
-use crate::syntax::quantity::{DURATION_MAX, INTEGER_MAX, Kind, Span};
+use crate::syntax::quantity::{DURATION_MAX, INTEGER_MAX, Kind, MS, Span};
 
 /// The definition of a predefined parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -169,8 +169,6 @@ fn of_setting(setting: &Setting) -> KnownParameter {
 const fn from(low: i64, high: i64) -> Span {
     Span { low, high }
 }
-
-const MS: i64 = 1_000_000;
 
 /// The parameters of every run, whatever its lock.
 const COMMON: &[KnownParameter] = &[

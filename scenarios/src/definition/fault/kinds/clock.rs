@@ -7,9 +7,8 @@ use crate::definition::fault::keys::{duration, integer};
 use crate::definition::keys::Absent::{Default, Refused};
 use crate::definition::keys::{Key, number};
 use crate::syntax::bound::Bound;
-use crate::syntax::quantity::{DURATION_MAX, Kind, Span};
+use crate::syntax::quantity::{DURATION_MAX, Kind, MS, Span};
 
-const MS: i64 = 1_000_000;
 const HOUR: i64 = 3_600_000 * MS;
 
 const fn signed_duration(key: &'static str, most_ns: i64) -> Bound {

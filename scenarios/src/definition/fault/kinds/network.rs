@@ -6,8 +6,7 @@ use super::{End, FaultKindInfo, Needs, PLACEHOLDER, word};
 use crate::definition::fault::keys::{count, duration};
 use crate::definition::keys::Absent::{Default, Refused};
 use crate::definition::keys::{Key, Names, Value, key, number};
-
-const MS: i64 = 1_000_000;
+use crate::syntax::quantity::MS;
 
 pub const TO: Key = key(
     "to",

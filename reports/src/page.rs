@@ -7,9 +7,9 @@
 pub mod audit;
 mod chart;
 mod comparison;
-mod decided;
 mod examples;
 mod exhibit;
+mod failure_rates;
 pub mod histories;
 pub mod hunt;
 mod legend;

@@ -19,39 +19,48 @@ use crate::signal::Signal;
 
 /// The size of a bar at 100 %, in pixels.
 const BAR: (u32, u32) = (52, 12);
+/// The shortest bar, as a share of the full one. A rare anomaly must still be visible.
+const BAR_SHARE_MIN: f64 = 0.04;
 
 #[derive(Template)]
 #[template(path = "comparison.html")]
 pub(super) struct Comparison {
+    /// The name of the workload's data anomaly.
     anomaly: &'static str,
     /// The column titles under "double holders" and under `anomaly`.
     columns: [Vec<&'static str>; 2],
     lines: Vec<Line>,
+    /// Whether each lock's name links to its section.
     is_linked: bool,
 }
 
+/// The table row of one lock.
 struct Line {
     lock: &'static str,
     verdict: Badge,
     /// The cells under [`Comparison::columns`]. `None` stands for a row that did not run.
     cells: [Vec<Option<Cell>>; 2],
+    /// The longest outage in any run.
     outage: String,
     runs: String,
 }
 
+/// The share of a row's runs that had an anomaly.
 struct Cell {
     signal: Signal,
     text: String,
     /// The count and its confidence interval.
     detail: String,
+    /// An inline SVG, or empty if the share is zero.
     bar: String,
 }
 
 impl Comparison {
     pub(super) fn new(locks: &[LockVerdict<'_>]) -> Comparison {
-        let rows: Vec<&RowResult> = locks.iter().flat_map(|it| it.rows.clone()).collect();
+        let rows: Vec<&RowResult> = locks.iter().flat_map(|lock| lock.rows.clone()).collect();
         let has_run = |fence: &FenceMode| rows.iter().any(|row| row.row.fence == *fence);
         let fences: Vec<FenceMode> = FenceMode::ALL.into_iter().filter(has_run).collect();
+        // Double holders get one column for all fences, because a fence protects only the data.
         let mut fencing: Vec<bool> = fences.iter().map(|fence| *fence != FenceMode::Off).collect();
         fencing.dedup();
         let line = |lock: &LockVerdict<'_>| Line {
@@ -70,7 +79,7 @@ impl Comparison {
                 fencing.iter().map(|is_fenced| if *is_fenced { "fenced" } else { "no fence" }).collect(),
                 fences
                     .iter()
-                    .map(|it| if *it == FenceMode::Off { "no fence" } else { fence_label(*it) })
+                    .map(|fence| if *fence == FenceMode::Off { "no fence" } else { fence_label(*fence) })
                     .collect(),
             ],
             lines: locks.iter().map(line).collect(),
@@ -106,6 +115,7 @@ impl Comparison {
 fn holders(lock: &LockVerdict<'_>, is_fenced: bool) -> Option<Cell> {
     let runs = |row: &RowResult| row.tally(Count::DoubleHolders).seeds;
     let rows = lock.rows.iter().filter(|row| (row.row.fence != FenceMode::Off) == is_fenced);
+    // In a tie, a row that did not test mutual exclusion wins, so that its zero is not shown as a pass.
     let row = rows.max_by_key(|row| (runs(row), row.exclusion() == Verdict::Unknown))?;
     Some(match runs(row) {
         0 if row.exclusion() == Verdict::Unknown => Cell::zero(row, Claim::NotTested),
@@ -115,6 +125,7 @@ fn holders(lock: &LockVerdict<'_>, is_fenced: bool) -> Option<Cell> {
     })
 }
 
+/// Returns the runs with the most frequent kind of wrong debit, or `None` if the lock did not run with `fence`.
 fn debits(lock: &LockVerdict<'_>, fence: FenceMode) -> Option<Cell> {
     let row = lock.row(fence)?;
     let counts = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
@@ -125,6 +136,7 @@ fn debits(lock: &LockVerdict<'_>, fence: FenceMode) -> Option<Cell> {
 }
 
 impl Cell {
+    /// Returns a cell without an anomaly. It is a pass only if the design withstood a test.
     fn zero(row: &RowResult, claim: Claim) -> Cell {
         let (signal, text, detail) = match claim {
             Claim::NotTested => (Signal::Unknown, "?", "not tested".to_owned()),
@@ -136,8 +148,7 @@ impl Cell {
 
     fn bar(row: &RowResult, runs: u64, signal: Signal, colour: RGBColor) -> Cell {
         let detail = detail(runs, row);
-        // A rare anomaly must still be visible.
-        let length = (runs as f64 / row.seeds as f64).max(0.04);
+        let length = (runs as f64 / row.seeds as f64).max(BAR_SHARE_MIN);
         let bar = chart::plot(BAR, &detail, |area| {
             let bars = [(1.0, LINE.mix(0.5).filled()), (length, colour.filled())];
             ChartBuilder::on(area)

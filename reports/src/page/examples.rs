@@ -1,4 +1,7 @@
 //! Chooses the run that illustrates each lock in a scenario report.
+//!
+//! The first choice is the lock's simplest failure. A lock that never failed gets its known counterexample, so that
+//! it does not look safe, or else its run with the worst availability.
 
 use std::cmp::Reverse;
 
@@ -24,7 +27,9 @@ pub(super) struct Illustration {
     pub(super) pair: Pair,
 }
 
-/// Shows a lock's simplest failure. `in_depth` also [investigates](Simulation::investigate) it.
+/// Chooses and draws a lock's run. `in_depth` also [investigates](Simulation::investigate) it.
+///
+/// Returns `None` if the run's history is missing or contradicts itself.
 pub(super) fn illustrate(
     scenario: &Scenario,
     results: &Results,
@@ -36,7 +41,7 @@ pub(super) fn illustrate(
     if scenario.measurement().is_some() {
         return recorded(scenario, lock, results.first_seed, program);
     }
-    let (case, origin) = match failure(lock) {
+    let (case, origin) = match first_failure(lock) {
         Some((row, seed)) => {
             let case = Case::new(scenario, row, seed).shrunk();
             let config = case.config();
@@ -44,9 +49,8 @@ pub(super) fn illustrate(
                 (counted(config.clients.into(), "client"), counted(config.jobs.into(), "job"));
             (case, format!("The simplest failing run found: {clients} with {jobs} each."))
         }
-        None => {
-            weak_spot(scenario, verdicts, lock).unwrap_or_else(|| slowest(scenario, lock, results.first_seed))
-        }
+        None => known_counterexample(scenario, verdicts, lock)
+            .unwrap_or_else(|| slowest(scenario, lock, results.first_seed)),
     };
     let is_credible = |change: &Change| !verdicts.refutes(case.row, change);
     // A fence protects the data. If it removes a double holder, that is chance.
@@ -61,20 +65,32 @@ pub(super) fn illustrate(
 }
 
 /// Returns the first run with wrong data, or else with a double holder.
-fn failure(lock: &LockVerdict<'_>) -> Option<(Row, u64)> {
-    let first =
-        |seed: fn(&RowResult) -> Option<u64>| lock.rows.iter().find_map(|it| Some((it.row, seed(it)?)));
-    first(RowResult::first_harmed_seed)
-        .or_else(|| first(|row| Some(row.tally(Count::DoubleHolders).first?.seed)))
+fn first_failure(lock: &LockVerdict<'_>) -> Option<(Row, u64)> {
+    let first = |seed_of: fn(&RowResult) -> Option<u64>| {
+        lock.rows.iter().find_map(|result| Some((result.row, seed_of(result)?)))
+    };
+    first(RowResult::first_harmed_seed).or_else(|| first(first_double_holder_seed))
 }
 
-/// Runs the experiment in which, according to the scenario, a clean lock fails.
-fn weak_spot(scenario: &Scenario, verdicts: &Verdicts<'_>, lock: &LockVerdict<'_>) -> Option<(Case, String)> {
-    let explanation = scenario.explanation_of(lock.lock).filter(|_| lock.standing == Standing::NotReached)?;
-    let experiment = explanation.counterexample?;
+fn first_double_holder_seed(result: &RowResult) -> Option<u64> {
+    result.tally(Count::DoubleHolders).first.map(|example| example.seed)
+}
+
+/// Runs the experiment in which, according to the scenario, a clean lock fails. Returns its worst run, shrunk, and
+/// the sentence for [`Illustration::origin`].
+fn known_counterexample(
+    scenario: &Scenario,
+    verdicts: &Verdicts<'_>,
+    lock: &LockVerdict<'_>,
+) -> Option<(Case, String)> {
+    if lock.standing != Standing::NotReached {
+        return None;
+    }
+    let experiment = scenario.explanation_of(lock.lock)?.counterexample?;
+    let is_report_clean = verdicts.locks().iter().all(|other| other.is_baseline() || !other.has_wrong_data());
     let mut other = match &experiment.scenario {
         // A report in which nothing failed should show its own runs, not those of another scenario.
-        Some(_) if verdicts.locks().iter().all(|it| it.is_baseline() || !it.has_wrong_data()) => return None,
+        Some(_) if is_report_clean => return None,
         Some(name) => builtin::find(name)?.scenario().ok()?,
         None if experiment.settings.is_empty() || lock.rows[0].is_about_availability() => return None,
         None => scenario.clone(),
@@ -94,15 +110,23 @@ fn weak_spot(scenario: &Scenario, verdicts: &Verdicts<'_>, lock: &LockVerdict<'_
 
 /// Returns a run with a stall or another violation, or else the one with the longest outage.
 fn slowest(scenario: &Scenario, lock: &LockVerdict<'_>, first_seed: u64) -> (Case, String) {
-    let stalled = lock.rows.iter().filter(|it| it.liveness_failures > 0);
-    let violating = stalled.chain(&lock.rows).find_map(|it| {
-        Some((it.row, it.first_example_seed()?, "first run with a stall or a broken guarantee"))
-    });
-    let outages = lock.rows.iter().filter_map(|it| Some((it.row, it.measure(Measure::OutageMaxMs)?)));
-    let longest = outages.min_by_key(|(_, outage)| Reverse(outage.value));
-    let longest =
-        longest.and_then(|(row, outage)| Some((row, outage.example?.seed, "run with the longest outage")));
-    let (row, seed, which) = violating.or(longest).unwrap_or((lock.rows[0].row, first_seed, "first run"));
+    let violating = || {
+        let stalled = lock.rows.iter().filter(|result| result.liveness_failures > 0);
+        stalled.chain(&lock.rows).find_map(|result| Some((result.row, result.first_example_seed()?)))
+    };
+    let longest_outage = || {
+        let outages =
+            lock.rows.iter().filter_map(|result| Some((result.row, result.measure(Measure::OutageMaxMs)?)));
+        let (row, outage) = outages.min_by_key(|(_, outage)| Reverse(outage.value))?;
+        Some((row, outage.example?.seed))
+    };
+    let (row, seed, which) = if let Some((row, seed)) = violating() {
+        (row, seed, "first run with a stall or a broken guarantee")
+    } else if let Some((row, seed)) = longest_outage() {
+        (row, seed, "run with the longest outage")
+    } else {
+        (lock.rows[0].row, first_seed, "first run")
+    };
     (
         Case::new(scenario, row, seed),
         format!("No run had a double holder or wrong data. This is the {which}."),
@@ -131,11 +155,13 @@ fn recorded(
         ))
     };
     let (slowest, _) = slowest(scenario, lock, first_seed);
-    let mut pair = Pair::single(exhibit(failure(lock).unwrap_or((slowest.row, slowest.example.seed)), 'a')?);
-    let mut held = lock.rows.iter().filter(|it| lock.has_wrong_data() && lock.supports(it.row.fence));
-    pair.second = held.find_map(|it| {
-        let mut fenced = exhibit((it.row, it.tally(Count::DoubleHolders).first?.seed), 'b')?;
-        fenced.title = format!("Another run, with --fence {}", fence_label(it.row.fence));
+    let worst = first_failure(lock).unwrap_or((slowest.row, slowest.example.seed));
+    let mut pair = Pair::single(exhibit(worst, 'a')?);
+    let mut held = lock.rows.iter().filter(|result| lock.has_wrong_data() && lock.supports(result.row.fence));
+    pair.second = held.find_map(|result| {
+        // Only a run with two holders has put the fence to the test.
+        let mut fenced = exhibit((result.row, first_double_holder_seed(result)?), 'b')?;
+        fenced.title = format!("Another run, with --fence {}", fence_label(result.row.fence));
         fenced.stage.outcome.signal = Signal::Pass;
         Some(fenced)
     });

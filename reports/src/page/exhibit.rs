@@ -8,7 +8,7 @@ use fencepost_scenarios::Row;
 use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::verdict::Phase;
 
-use super::decided::Moment;
+use super::failure_rates::Moment;
 use super::parts::Badge;
 use super::stage::{History, Stage};
 use super::steps::{Step, steps};
@@ -33,6 +33,7 @@ pub(super) struct Exhibit {
     pub(super) ending: Vec<String>,
     /// The command that replays the run.
     pub(super) command: String,
+    /// A phrase on how many of the history's events are within the timeline's window.
     pub(super) shown: String,
     /// Failure rates by step; empty if the run has no finding or was not investigated.
     pub(super) moments: Vec<Moment>,
@@ -75,15 +76,15 @@ impl Exhibit {
         let Run { lock, fence, seed, header, entries, .. } = run;
         let stage = Stage::new(run.history(), story, cluster, window, id);
         let Span { from_ns, to_ns } = stage.window;
-        let shown = entries.iter().filter(|it| (from_ns..=to_ns).contains(&it.time_ns)).count();
+        let shown = entries.iter().filter(|entry| (from_ns..=to_ns).contains(&entry.time_ns)).count();
         Exhibit {
             title: format!("{lock}, fence {fence}, seed {seed}"),
             stage,
             is_cluster_omitted: false,
             cause: story.blame.clone(),
-            advice: story.advice().map(|it| it.text.clone()),
+            advice: story.advice().map(|advice| advice.text.clone()),
             steps: steps(story, header, entries, id),
-            ending: story.ending().first().map(|it| it.paragraphs.clone()).unwrap_or_default(),
+            ending: story.ending().first().map(|section| section.paragraphs.clone()).unwrap_or_default(),
             command,
             shown: format!("showing {shown} of {} events", entries.len()),
             moments: Vec::new(),
@@ -110,8 +111,8 @@ pub(super) fn outcome(analysis: &Analysis) -> Badge {
         (counts.phantom_debits, "phantom debit"),
     ]);
     if parts.is_empty() {
-        let other = analysis.findings.iter().find(|it| it.kind != FindingKind::Overlap);
-        parts.extend(other.map(|it| harm(it.kind).to_owned()));
+        let other = analysis.findings.iter().find(|finding| finding.kind != FindingKind::Overlap);
+        parts.extend(other.map(|finding| harm(finding.kind).to_owned()));
     }
     let signal = phase::signal(Phase::of_run(analysis)).unwrap_or_default();
     if parts.is_empty() {
@@ -123,7 +124,7 @@ pub(super) fn outcome(analysis: &Analysis) -> Badge {
         (counts.writes_refused, "rejected write"),
     ]));
     if analysis.findings_total == 0 {
-        parts.extend(analysis.contract.broken().into_iter().map(|it| it.breach().to_owned()));
+        parts.extend(analysis.contract.broken().into_iter().map(|guarantee| guarantee.breach().to_owned()));
     }
     Badge::new(signal, parts.join(", "))
 }

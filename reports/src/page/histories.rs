@@ -43,7 +43,7 @@ impl std::fmt::Debug for Part {
 }
 
 impl Part {
-    /// Narrates a saved run from its history, without simulating it again.
+    /// Narrates a saved run from its history, without simulating it again. `number` must be unique on the page.
     pub fn saved(
         (number, path): (usize, &str),
         labels: &Labels,
@@ -85,7 +85,8 @@ impl Part {
     /// Builds the section for a Fencepost history without its `run.json`.
     pub fn own(name: &str, header: &Header, entries: &[Entry], analysis: &Analysis) -> Part {
         let worst: Option<&Finding> = analysis.findings.first();
-        let scene = Scene::of(header, entries, analysis, worst, worst.map(|it| it.time_ns).into_iter());
+        let scene =
+            Scene::of(header, entries, analysis, worst, worst.map(|finding| finding.time_ns).into_iter());
         let report = Native::new(analysis, Some((header, entries))).document(name, false);
         Part::new(name, verdict_label(analysis), [responsive(&scene, "own"), legend(&scene)], report)
     }
@@ -104,27 +105,13 @@ impl Part {
 
     /// Builds the section for a history that its clients recorded.
     pub fn recorded(name: &str, report: &Report) -> Part {
-        let verdict = match (report.status(), report.count("double_holders").map(|it| it.into_inner())) {
-            (Status::Ok, Some((1.., _))) if report.lock.is_none() => {
-                Badge::new(Signal::Warn, "Double holders")
-            }
-            (Status::Ok, Some((1.., _))) => {
-                Badge::new(Signal::Warn, "Double holders, although the service was linearizable")
-            }
-            (Status::Ok, Some((_, 1..))) => Badge::new(Signal::Unknown, "Possible double holders"),
-            (Status::Ok, _) if !report.blind_spots.is_empty() => {
-                Badge::new(Signal::Unknown, "No violation, but see the notes")
-            }
-            (Status::Ok, _) if report.judgements().next().is_none() => {
-                Badge::new(Signal::Pass, "No double holders")
-            }
-            (status, _) => status_label(status),
-        };
+        let verdict = recorded_label(report);
         let (note, mut pictures) = match Scene::recorded(report) {
             Some((scene, caption)) => (caption, vec![responsive(&scene, "recorded"), legend(&scene)]),
             None => Default::default(),
         };
-        pictures.extend(report.judgements().filter_map(|it| counterexample(it, &report.labels)));
+        pictures
+            .extend(report.judgements().filter_map(|judgement| counterexample(judgement, &report.labels)));
         Part {
             note,
             ..Part::new(name, verdict, pictures, check::recorded_document(name, report, false, None))
@@ -157,6 +144,30 @@ impl Part {
     }
 }
 
+/// Returns the verdict on a recorded history. Double holders, even possible ones, keep a valid one from passing.
+fn recorded_label(report: &Report) -> Badge {
+    let status = report.status();
+    if !matches!(status, Status::Ok) {
+        return status_label(status);
+    }
+    let (definite, possible) = report.count("double_holders").map_or((0, 0), |range| range.into_inner());
+    if definite > 0 && report.lock.is_none() {
+        Badge::new(Signal::Warn, "Double holders")
+    } else if definite > 0 {
+        Badge::new(Signal::Warn, "Double holders, although the service was linearizable")
+    } else if possible > 0 {
+        Badge::new(Signal::Unknown, "Possible double holders")
+    } else if !report.blind_spots.is_empty() {
+        Badge::new(Signal::Unknown, "No violation, but see the notes")
+    } else if report.judgements().next().is_none() {
+        // Nothing was checked against a model.
+        Badge::new(Signal::Pass, "No double holders")
+    } else {
+        status_label(status)
+    }
+}
+
+/// Draws the operations of a violation, or returns `None` if the history has none.
 fn counterexample(judgement: &Judgement, labels: &LineLabels) -> Option<String> {
     if let Verdict::Illegal(why) = &judgement.verdict { Some(operations::draw(why, labels)) } else { None }
 }
@@ -193,6 +204,16 @@ fn figures(run: Run<'_>) -> Vec<(&'static str, String)> {
     ]
 }
 
+/// Compares the figures of two saved runs, and marks those that differ.
+fn side_by_side(first: &Part, second: &Part) -> Block {
+    let rows = first.figures.iter().zip(&second.figures).map(|((name, one), (_, other))| {
+        let name = if one == other { name.to_string() } else { format!("→ {name}") };
+        Row { is_marked: one != other, ..Row::from_iter([&name, one, other]) }
+    });
+    let table = Block::table("Side by side", &["in this run", "first", "second"], rows);
+    Block::section("Comparison", vec![table])
+}
+
 /// Renders the parts in order, with a comparison if exactly two are saved runs.
 pub fn page(parts: Vec<Part>) -> String {
     let saved: Vec<&Part> = parts.iter().filter(|part| !part.figures.is_empty()).collect();
@@ -204,13 +225,8 @@ pub fn page(parts: Vec<Part>) -> String {
         Block::Section(Section { badge: Some(part.verdict.label()), ..Section::new(title, blocks) })
     };
     let mut blocks = Vec::from_iter(parts.iter().map(section));
-    if let [one, other] = saved[..] {
-        let rows = one.figures.iter().zip(&other.figures).map(|((name, one), (_, other))| {
-            let name = if one == other { name.to_string() } else { format!("→ {name}") };
-            Row { is_marked: one != other, ..Row::from_iter([&name, one, other]) }
-        });
-        let table = Block::table("Side by side", &["in this run", "first", "second"], rows);
-        blocks.push(Block::section("Comparison", vec![table]));
+    if let [first, second] = saved[..] {
+        blocks.push(side_by_side(first, second));
     }
     let worst = parts.iter().min_by_key(|part| part.verdict.signal);
     let Badge { signal, text } = worst.map(|part| part.verdict.clone()).unwrap_or_default();
@@ -220,7 +236,7 @@ pub fn page(parts: Vec<Part>) -> String {
             let worst = worst.filter(|_| signal != Signal::Pass);
             (
                 format!("{} histories", parts.len()),
-                worst.map(|it| format!("This is the worst result, from {}.", it.name)),
+                worst.map(|part| format!("This is the worst result, from {}.", part.name)),
             )
         }
     };

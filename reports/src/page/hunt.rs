@@ -24,14 +24,14 @@ pub fn page(report: &Report, saved_in: Option<&Path>, program: &Program) -> Stri
         let is_outdated = example.error.is_none() && !example.reproduces();
         let case = case(example, &path).filter(|_| !is_outdated);
         let pair = case.and_then(|case| Pair::new(&case, &[], &format!("f{number}"), program));
-        let fix = pair.as_ref().and_then(|it| it.fix.as_ref());
+        let fix = pair.as_ref().and_then(|pair| pair.fix.as_ref());
         fixes.push((fix.map_or("none".to_owned(), labelled), number.to_string()));
 
         let outdated = "The current models do not reproduce this run, so it has no timeline.";
         let run = if is_outdated {
             Some(Block::Note(outdated.to_owned()))
         } else {
-            pair.map(|it| Block::Figure(it.to_string()))
+            pair.map(|pair| Block::Figure(pair.to_string()))
         };
         let section =
             section(finding, number, run.into_iter().chain([Block::scenario_file(&path, &example.scenario)]));

@@ -28,7 +28,28 @@ struct Part {
     knob: String,
     /// The value and the run of each slider position.
     stages: Vec<(String, Stage)>,
+    /// The untimed model's proof and counterexample, if it has both.
     exhaustion: Option<Exhaustion>,
+}
+
+impl Part {
+    /// Runs the lesson once for each position of its slider.
+    fn new(number: usize, lesson: &'static Lesson) -> Result<Part, Box<dyn std::error::Error + Send + Sync>> {
+        let takes = lesson.turned()?;
+        let mut stages = Vec::new();
+        for (position, (change, take)) in lesson.knob.iter().zip(&takes).enumerate() {
+            let mut stage = stage(take, &format!("{}-{position}", lesson.name));
+            // The initial run opens at the step that the question is about, and the others at their outcome.
+            let quiz = lesson.quiz().filter(|_| position == lesson.begins);
+            stage.opening = quiz.and_then(|quiz| take.position_of(quiz.asked_at));
+            let (_, value) = name_and_value(*change);
+            stages.push((value, stage));
+        }
+        let changed = lesson.knob.iter().position(|change| *change == lesson.change);
+        let exhaustion = changed.and_then(|changed| Exhaustion::of(&takes[lesson.begins], &takes[changed]));
+        let (knob, _) = name_and_value(lesson.knob[0]);
+        Ok(Part { number, lesson, knob, stages, exhaustion })
+    }
 }
 
 /// Renders the lessons, each given with its index in the course.
@@ -40,22 +61,7 @@ pub fn lessons(
 ) -> Result<String, Box<dyn std::error::Error + Send + Sync>> {
     let mut parts = Vec::new();
     for (index, lesson) in chosen {
-        let takes = lesson.turned()?;
-        let stages = lesson.knob.iter().zip(&takes).enumerate().map(|(position, (change, take))| {
-            let id = format!("{}-{position}", lesson.name);
-            let quiz = lesson.quiz().filter(|_| position == lesson.begins);
-            let mut stage = stage(take, &id);
-            stage.opening = quiz.and_then(|quiz| take.position_of(quiz.asked_at));
-            (name_and_value(*change).1, stage)
-        });
-        let changed = lesson.knob.iter().position(|change| *change == lesson.change);
-        parts.push(Part {
-            exhaustion: changed.and_then(|changed| Exhaustion::of(&takes[lesson.begins], &takes[changed])),
-            number: index + 1,
-            lesson,
-            knob: name_and_value(lesson.knob[0]).0,
-            stages: stages.collect(),
-        });
+        parts.push(Part::new(index + 1, lesson)?);
     }
     let title = match &parts[..] {
         [one] => one.lesson.title.to_owned(),
@@ -65,6 +71,7 @@ pub fn lessons(
     Ok(page.render()?)
 }
 
+/// Draws a run. It is shown as a pass if the lock failed and the storage rejected a write to keep the data correct.
 fn stage(take: &Take, id: &str) -> Stage {
     let (output, (from_ns, to_ns)) = (take.output(), take.window());
     let history = History { header: &output.header, entries: &output.entries, analysis: &take.analysis };

@@ -28,11 +28,14 @@ struct Page<'a> {
 /// A cell of the heat map.
 #[derive(Default)]
 struct Tile<'a> {
+    /// The text and the colour of the cell.
     field: Label,
     /// Whether the lock added nothing, because only version checks held.
     is_severe: bool,
+    /// The element ID of the panel with the counterexamples.
     id: String,
     title: String,
+    /// Each counterexample, with its timeline if that could be drawn.
     examples: Vec<(&'a Evidence, Option<Pair>)>,
 }
 
@@ -66,13 +69,16 @@ fn appendix(matrix: &Matrix, duplicates_max: u64) -> Block {
 }
 
 impl<'a> Tile<'a> {
+    /// `search` is `None` if the fault class does not apply to the lock, or the matrix was interrupted before it.
     fn new(search: Option<&'a Search>, matrix: &Matrix, program: &Program) -> Self {
         let unsearched = if matrix.interrupted { Cell::Unknown } else { Cell::NotThere };
-        let cell = search.map_or(unsearched, |it| it.cell);
+        let cell = search.map_or(unsearched, |search| search.cell);
         let is_severe = cell.fence() == Some(FenceMode::Cas);
+        // The untimed model allows a loss, but no run has reproduced it.
         let is_only_possible = search.is_some_and(Search::is_only_possible);
         let fence = if is_severe { "version" } else { "token" };
         let needs = format!("{} {fence}", if is_only_possible { "may need" } else { "needs" });
+        // In the legend, the star means that the service broke a guarantee.
         let starred = format!("{needs}*");
         let (signal, text) = match cell {
             Cell::NotThere => (None, "n/a"),
@@ -91,7 +97,7 @@ impl<'a> Tile<'a> {
             is_severe,
             id: search.evidence.first().map(id).unwrap_or_default(),
             title: format!("{}{client} under {}", search.lock.name, search.family.name),
-            examples: search.evidence.iter().map(|it| (it, example(it, program))).collect(),
+            examples: search.evidence.iter().map(|evidence| (evidence, example(evidence, program))).collect(),
         }
     }
 }
@@ -110,7 +116,8 @@ fn headline(matrix: &Matrix, fits: &[Fit]) -> Headline {
     let failed = fits.iter().filter(|fit| fit.needs_fence()).count();
     let mut reason = format!("Without a fence, {failed} of {} locks can fail under some fault", fits.len());
     reason.extend(
-        fitness::locks_that(fits, Fit::loses_data).map(|it| format!("; {it} lost data with every fence")),
+        fitness::locks_that(fits, Fit::loses_data)
+            .map(|locks| format!("; {locks} lost data with every fence")),
     );
     let notes =
         vec!["Each cell covers one class of faults. Its proof is for a model of three clients.".to_owned()];
@@ -120,7 +127,7 @@ fn headline(matrix: &Matrix, fits: &[Fit]) -> Headline {
         question: "Which lock and which fence keep the data correct?".to_owned(),
         signal: answer.signal.unwrap_or_default(),
         answer: answer.text,
-        reason: fitness::broken(fits).map(|it| it + " ").unwrap_or_default() + &reason + ".",
+        reason: fitness::broken(fits).map(|sentence| sentence + " ").unwrap_or_default() + &reason + ".",
         notes,
     }
 }

@@ -13,9 +13,11 @@ const AFTER: usize = 4;
 /// Tolerance for matching a message to a narrated step.
 const NEAR_NS: u64 = 250_000;
 /// Row height, column width and left margin, in pixels.
-const STEP: usize = 17;
+const ROW: usize = 17;
 const COLUMN: usize = 170;
 const LEFT: usize = 150;
+/// The room above the first row, for the names of the nodes, in pixels.
+const TOP: usize = 40;
 
 /// Draws the diagram. Returns an empty string if no client message is relevant.
 ///
@@ -32,17 +34,18 @@ pub(super) fn draw(mut messages: Vec<Message>, header: &Header, found_ns: u64, s
     if messages.is_empty() {
         return String::new();
     }
-    let mut nodes: Vec<u32> = messages.iter().flat_map(|it| [it.from, it.to]).collect();
+    let mut nodes: Vec<u32> = messages.iter().flat_map(|message| [message.from, message.to]).collect();
     nodes.sort_unstable();
     nodes.dedup();
-    let mut times: Vec<u64> =
-        messages.iter().flat_map(|it| [Some(it.sent), it.arrived]).flatten().map(|it| it.0).collect();
+    let ends = messages.iter().flat_map(|message| [Some(message.sent), message.arrived]);
+    let mut times: Vec<u64> = ends.flatten().map(|time| time.0).collect();
     times.push(found_ns);
     times.sort_unstable();
     times.dedup();
-    let x = |node: u32| LEFT + nodes.partition_point(|it| *it < node) * COLUMN;
-    let y = |time_ns: u64| 40 + times.partition_point(|it| *it < time_ns) * STEP;
-    let (width, height) = (LEFT + (nodes.len() - 1) * COLUMN + 80, 50 + times.len() * STEP);
+    let x = |node: u32| LEFT + nodes.partition_point(|other| *other < node) * COLUMN;
+    // Each distinct time gets one row, however far it is from the previous one.
+    let y = |time_ns: u64| TOP + times.partition_point(|other| *other < time_ns) * ROW;
+    let (width, height) = (LEFT + (nodes.len() - 1) * COLUMN + 80, TOP + 10 + times.len() * ROW);
     let mut svg = format!(
         "<svg class=\"messages\" width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} {height}\" role=\"img\" \
          aria-label=\"{} messages around the finding\">\n",
@@ -68,7 +71,7 @@ pub(super) fn draw(mut messages: Vec<Message>, header: &Header, found_ns: u64, s
         let (x1, y1, x2) = (x(message.from), y(message.sent.0), x(message.to));
         let (y2, class) = match message.arrived {
             Some(arrived) => (y(arrived.0), "message"),
-            None => (y1 + STEP, "message lost"),
+            None => (y1 + ROW, "message lost"),
         };
         let _ = writeln!(svg, "<line class=\"{class}\" x1=\"{x1}\" x2=\"{x2}\" y1=\"{y1}\" y2=\"{y2}\"/>");
         let inwards = if x2 > x1 { 5 } else { -5 };
@@ -84,6 +87,7 @@ pub(super) fn draw(mut messages: Vec<Message>, header: &Header, found_ns: u64, s
             );
         }
         let time = seconds(message.sent.0);
+        // The row of the finding already has a label.
         if time != last_time && message.sent.0 != found_ns {
             let _ = writeln!(svg, "<text class=\"time\" x=\"4\" y=\"{}\">{time}</text>", y1 + 4);
             last_time = time;
@@ -92,8 +96,9 @@ pub(super) fn draw(mut messages: Vec<Message>, header: &Header, found_ns: u64, s
     svg + "</svg>"
 }
 
+/// Keeps the last [`BEFORE`] messages that were sent up to the finding, and the first [`AFTER`] after it.
 fn around(messages: Vec<Message>, found_ns: u64) -> Vec<Message> {
-    let middle = messages.partition_point(|it| it.sent.0 <= found_ns);
+    let middle = messages.partition_point(|message| message.sent.0 <= found_ns);
     let (from, to) = (middle.saturating_sub(BEFORE), (middle + AFTER).min(messages.len()));
     messages[from..to].to_vec()
 }

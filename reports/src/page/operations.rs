@@ -1,4 +1,6 @@
-//! Draws a counterexample, with one lane per client and history lines on the horizontal axis.
+//! Draws the operations that make a history illegal as an SVG, with one lane per client.
+//!
+//! The horizontal axis is the order of the history's lines, not time.
 
 use std::fmt::Write;
 
@@ -10,7 +12,10 @@ use fencepost_logs::Labels;
 use super::picture::escaped;
 
 const OPERATIONS_MAX: usize = 24;
+/// The height of a lane, the width of a history line, and the room for the clients' names, in pixels.
 const ROW: usize = 44;
+const COLUMN: usize = 90;
+const LEFT: usize = 110;
 
 /// An operation, from invocation to completion.
 struct Bar {
@@ -19,6 +24,7 @@ struct Bar {
     from: Moment,
     /// `None` if the operation is indeterminate.
     to: Option<Moment>,
+    /// Whether this is the operation that the model does not allow.
     is_violation: bool,
 }
 
@@ -37,8 +43,8 @@ pub(super) fn draw(why: &Why, labels: &Labels) -> String {
             clients.push(&bar.client);
         }
     }
-    let (left, width) = (110, 110 + moments.len().max(4) * 90 + 60);
-    let x = |at: Moment| left + moments.partition_point(|other| *other < at) * 90 + 20;
+    let width = LEFT + moments.len().max(4) * COLUMN + 60;
+    let x = |at: Moment| LEFT + moments.partition_point(|other| *other < at) * COLUMN + 20;
     let height = clients.len() * ROW + 34;
     let mut svg = format!(
         "<div class=\"scroll\" tabindex=\"0\" role=\"region\" aria-label=\"The operations\"><svg class=\"operations\" width=\"{width}\" height=\"{height}\" \
@@ -49,7 +55,7 @@ pub(super) fn draw(why: &Why, labels: &Labels) -> String {
         let y = row * ROW + 26;
         let _ = writeln!(
             svg,
-            "<text x=\"4\" y=\"{}\">{}</text><line class=\"lane\" x1=\"{left}\" x2=\"{width}\" y1=\"{}\" y2=\"{}\"/>",
+            "<text x=\"4\" y=\"{}\">{}</text><line class=\"lane\" x1=\"{LEFT}\" x2=\"{width}\" y1=\"{}\" y2=\"{}\"/>",
             y + 10,
             escaped(&labels.resolve(client)),
             y + 16,
@@ -95,12 +101,12 @@ fn bars(why: &Why) -> Vec<Bar> {
         Why::Impossible(Impossible { operation, witness, .. }) => witness
             .iter()
             .take(OPERATIONS_MAX)
-            .map(|it| Bar {
-                client: it.process.to_string(),
-                label: it.to_string(),
-                from: it.invoked,
-                to: it.outcome.as_ref().map(|outcome| outcome.at),
-                is_violation: it == operation,
+            .map(|witnessed| Bar {
+                client: witnessed.process.to_string(),
+                label: witnessed.to_string(),
+                from: witnessed.invoked,
+                to: witnessed.outcome.as_ref().map(|outcome| outcome.at),
+                is_violation: witnessed == operation,
             })
             .collect(),
         Why::Lock(Violation { wrong: ViolationKind::Overlap { had, got }, .. }) => {

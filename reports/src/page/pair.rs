@@ -1,4 +1,7 @@
-//! A failing run above the same run with a tested fix.
+//! Draws a failing run above the same run with a tested fix.
+//!
+//! A [`Simulation`] runs and narrates one [`Case`]. [`Simulation::pair`] chooses a fix, repeats the seed with it, and
+//! returns both drawings as a [`Pair`], which `pair.html` renders.
 
 use askama::Template;
 use fencepost_checker::history::Event;
@@ -13,18 +16,19 @@ use super::exhibit::{Exhibit, Run, outcome};
 use super::parts::Badge;
 use super::picture::escaped;
 use super::shrink::Case;
-use super::{decided, messages};
+use super::{failure_rates, messages};
 use crate::cluster::{self, Cluster};
 use crate::scene::Span;
 use crate::signal::Signal;
 use crate::story::{Emphasis, Story};
 
 /// A run with more history entries than this takes too long to investigate.
-const INVESTIGATED_MAX: usize = 500;
+const INVESTIGATED_ENTRIES_MAX: usize = 500;
 
-/// The size of one cluster view's data, in bytes. A typical one takes 15,000.
-const CLUSTER_MAX: usize = 150_000;
+/// The largest size of one cluster view's data. A typical one takes 15,000.
+const CLUSTER_BYTES_MAX: usize = 150_000;
 
+/// A run, and the run that it is compared with, if any.
 #[derive(Template)]
 #[template(path = "pair.html")]
 pub(super) struct Pair {
@@ -50,12 +54,13 @@ impl Pair {
 
     /// Leaves out the cluster views that do not fit in `room` bytes, and returns the room that remains.
     pub(super) fn fit_clusters(&mut self, room: usize) -> usize {
-        std::iter::once(&mut self.first).chain(&mut self.second).fold(room, |room, it| it.fit_cluster(room))
+        let room = self.first.fit_cluster(room);
+        self.second.as_mut().map_or(room, |second| second.fit_cluster(room))
     }
 
     /// Returns the size of the HTML in bytes, apart from the cluster views.
     pub(super) fn size(&self) -> usize {
-        let clusters = self.exhibits().filter_map(|it| it.stage.cluster.as_ref());
+        let clusters = self.exhibits().filter_map(|exhibit| exhibit.stage.cluster.as_ref());
         self.to_string().len() - clusters.map(String::len).sum::<usize>()
     }
 
@@ -98,7 +103,7 @@ impl<'a> Simulation<'a> {
     fn exhibit(&self, window: Option<Span>, id: &str, program: &Program) -> Exhibit {
         let mut exhibit = self.draw(self.cluster.as_ref(), window, id, program);
         exhibit.is_cluster_omitted = self.cluster.is_none();
-        exhibit.fit_cluster(CLUSTER_MAX);
+        exhibit.fit_cluster(CLUSTER_BYTES_MAX);
         exhibit
     }
 
@@ -112,7 +117,8 @@ impl<'a> Simulation<'a> {
 
     fn draw(&self, cluster: Option<&Cluster>, window: Option<Span>, id: &str, program: &Program) -> Exhibit {
         let Case { scenario, row, example } = self.case;
-        let finding = example.finding.and(self.story.subject()).map(|it| it.number);
+        // The command names a finding only if the case has selected one.
+        let finding = example.finding.and(self.story.subject()).map(|subject| subject.number);
         let command = command_line::replay(program, scenario, *row, Example { finding, ..*example });
         let mut exhibit = Exhibit::new(self.run(), &self.story, cluster, window, id, command);
         exhibit.stage.outcome = self.outcome();
@@ -126,6 +132,7 @@ impl<'a> Simulation<'a> {
         format!("<figure><figcaption><b>{title}</b> {outcome}</figcaption>{timeline}</figure>")
     }
 
+    /// Sums up the run. A lack of progress makes it at least a warning.
     fn outcome(&self) -> Badge {
         let mut outcome = outcome(&self.result.analysis);
         if let Some(trouble) = self.lack_of_progress() {
@@ -135,6 +142,7 @@ impl<'a> Simulation<'a> {
         outcome
     }
 
+    /// Returns the phrase to append to the outcome, or `None` if the clients finished without a stall.
     fn lack_of_progress(&self) -> Option<&'static str> {
         match self.liveness.verdict() {
             Verdict::Fail => Some(", lock stalled"),
@@ -142,7 +150,9 @@ impl<'a> Simulation<'a> {
         }
     }
 
-    /// Pairs the run with a fix. One seed can pass by chance, so `is_credible` can rule out a change that failed on others.
+    /// Pairs the run with the first of `preferred` that fixes it, or else with a fix from its own story.
+    ///
+    /// One seed can pass by chance, so `is_credible` can rule out a fix of the story that failed on other seeds.
     pub(super) fn pair(
         &self,
         preferred: &[Change],
@@ -152,9 +162,10 @@ impl<'a> Simulation<'a> {
     ) -> Pair {
         let baseline = Baseline::new(&self.case.scenario, &self.config, &self.result);
         let goal = self.goal();
-        let fix =
-            preferred.iter().find(|it| goal.is_some_and(|goal| baseline.test(it, goal) == Outcome::Fixed));
-        let fix = fix.or_else(|| self.story.fixes().iter().find(|it| is_credible(it)));
+        let fixes_run =
+            |change: &&Change| goal.is_some_and(|goal| baseline.test(change, goal) == Outcome::Fixed);
+        let own_fix = || self.story.fixes().iter().find(|change| is_credible(change));
+        let fix = preferred.iter().find(fixes_run).or_else(own_fix);
         let case = fix.and_then(|fix| self.case.with(fix));
         let Some((fix, fixed)) = fix.zip(case.as_ref().and_then(Simulation::of)) else {
             let mut pair = Pair::single(self.exhibit(None, &format!("{id}-a"), program));
@@ -163,7 +174,8 @@ impl<'a> Simulation<'a> {
             }
             return pair;
         };
-        // A stall can last hours, and would squeeze the fixed run into a line.
+        // Both runs share a window, unless the failure is a stall. That can last hours, and would squeeze the fixed
+        // run into a line.
         let window =
             (goal != Some(Goal::Progress)).then(|| fixed.extended(self.run().history().window(&self.story)));
         let pair = Pair::single(self.exhibit(window, &format!("{id}-a"), program));
@@ -185,22 +197,25 @@ impl<'a> Simulation<'a> {
     /// Extends a window to the last accepted request if that is near, so that the retry of a rejected write shows.
     fn extended(&self, window: Span) -> Span {
         let length_ns = window.to_ns - window.from_ns;
-        let last = self.output.entries.iter().rfind(|it| matches!(it.event, Event::Apply(_)));
-        let end_ns = last.map(|it| it.time_ns + length_ns / 20).filter(|ns| *ns < window.to_ns + length_ns);
-        Span { to_ns: window.to_ns.max(end_ns.unwrap_or(0)), ..window }
+        let last = self.output.entries.iter().rfind(|entry| matches!(entry.event, Event::Apply(_)));
+        let Some(last) = last else { return window };
+        let margin_ns = length_ns / 20;
+        let end_ns = last.time_ns + margin_ns;
+        let is_near = end_ns < window.to_ns + length_ns;
+        if is_near { Span { to_ns: window.to_ns.max(end_ns), ..window } } else { window }
     }
 
     /// Adds the failure rates by step and the message diagram, which take hundreds of further runs.
     pub(super) fn investigate(&self, exhibit: &mut Exhibit) {
-        let is_short = self.output.entries.len() <= INVESTIGATED_MAX;
+        let is_short = self.output.entries.len() <= INVESTIGATED_ENTRIES_MAX;
         let Some(finding) = self.story.finding(&self.result.analysis).filter(|_| is_short) else { return };
-        let messages = self.cluster.as_ref().map_or_else(Vec::new, |it| it.messages.clone());
+        let messages = self.cluster.as_ref().map_or_else(Vec::new, |cluster| cluster.messages.clone());
         let steps = self.story.steps().iter().filter(|step| step.emphasis != Emphasis::Summary);
         let step_times: Vec<u64> = steps.map(|step| step.time_ns).collect();
         exhibit.messages = messages::draw(messages, &self.output.header, finding.time_ns, &step_times);
         let baseline = Baseline::new(&self.case.scenario, &self.config, &self.result);
         if let Some(symptom) = Symptom::of(&verdict::Case::simulated(baseline, &self.output), Some(finding)) {
-            exhibit.moments = decided::moments(&self.config, &self.story, symptom, finding.time_ns);
+            exhibit.moments = failure_rates::moments(&self.config, &self.story, symptom, finding.time_ns);
         }
     }
 }

@@ -1,7 +1,8 @@
 //! Draws a scene as an SVG timeline. Each client's lane shows its belief above its ownership, so that stale belief
 //! stands out.
 //!
-//! Each mark carries its times in microseconds (`data-a`, `data-b`), which is all that the page needs to zoom.
+//! Coordinates are in pixels. Each mark also carries its start and end in microseconds (`data-a`, `data-b`), which is
+//! all that the page's script needs to zoom.
 
 use std::fmt::Write;
 
@@ -12,39 +13,60 @@ use crate::scene::{Impairment, Kind, Lane, Scene, Span};
 
 /// The width of a timeline and the left edge of its lanes, in pixels.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Frame {
+pub(super) struct Layout {
     pub(super) width: u64,
     pub(super) left: u64,
     /// Whether labels are placed above their lanes.
     pub(super) is_narrow: bool,
 }
 
-pub(super) const WIDE: Frame = Frame { width: 1_000, left: 96, is_narrow: false };
-/// The frame beside a cluster view.
-pub(super) const BESIDE: Frame = Frame { width: 490, left: 80, is_narrow: false };
-pub(super) const NARROW: Frame = Frame { width: 370, left: 4, is_narrow: true };
+pub(super) const WIDE: Layout = Layout { width: 1_000, left: 96, is_narrow: false };
+/// The layout beside a cluster view.
+pub(super) const BESIDE: Layout = Layout { width: 490, left: 80, is_narrow: false };
+pub(super) const NARROW: Layout = Layout { width: 370, left: 4, is_narrow: true };
 
+/// The margin above the lanes, which holds the captions.
 const TOP: u64 = 26;
+/// The margin to the right of the lanes.
 const RIGHT: u64 = 8;
 /// The room for one letter of a lane's name.
 const LETTER: u64 = 7;
+/// The widths that a bar must exceed to have room for a token, and for a word.
+const TOKEN_WIDTH: f64 = 18.0;
+const WORD_WIDTH: f64 = 70.0;
+/// A caption gives a shorter duration to the millisecond, and a longer one in larger units.
+const LONG_NS: u64 = 120_000_000_000;
+/// The round intervals that the labels of the time axis can have.
+const TICKS_MS: [u64; 18] = [
+    1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 20_000, 60_000, 120_000, 600_000,
+    3_600_000,
+];
 
 struct Drawing<'s> {
     scene: &'s Scene,
-    frame: Frame,
+    layout: Layout,
+    /// The marks so far. Later ones cover earlier ones.
     svg: String,
 }
 
+/// The vertical position of a lane.
+#[derive(Clone, Copy)]
+struct Band {
+    /// The upper edge of the lane's marks. In a narrow layout, its name is above that.
+    top: u64,
+    height: u64,
+}
+
 /// Draws the timeline. `id` prefixes its element IDs, which must be unique on the page.
-pub(super) fn draw(scene: &Scene, frame: Frame, id: &str) -> String {
-    let longest = scene.lanes.iter().map(|it| it.name.chars().count() as u64).max().unwrap_or(0);
-    let left = if frame.is_narrow { frame.left } else { frame.left.max(LETTER * (longest + 1)) };
-    Drawing { scene, frame: Frame { left, ..frame }, svg: String::new() }.render(id)
+pub(super) fn draw(scene: &Scene, layout: Layout, id: &str) -> String {
+    let longest = scene.lanes.iter().map(|lane| lane.name.chars().count() as u64).max().unwrap_or(0);
+    let left = if layout.is_narrow { layout.left } else { layout.left.max(LETTER * (longest + 1)) };
+    Drawing { scene, layout: Layout { left, ..layout }, svg: String::new() }.render(id)
 }
 
 /// Draws the timeline for wide and for narrow screens. The style sheet shows one of the two.
 pub(super) fn responsive(scene: &Scene, id: &str) -> String {
-    [WIDE, NARROW].map(|frame| draw(scene, frame, id)).join("\n")
+    [WIDE, NARROW].map(|layout| draw(scene, layout, id)).join("\n")
 }
 
 /// Escapes text for XML content and attribute values.
@@ -68,23 +90,45 @@ pub(super) fn seconds(ns: u64) -> String {
     format!("{}.{:03} s", ns / 1_000_000_000, ns / 1_000_000 % 1_000)
 }
 
+impl Band {
+    fn bottom(self) -> u64 {
+        self.top + self.height
+    }
+}
+
 impl Drawing<'_> {
+    /// Returns the horizontal position of a time. One outside the scene is put at its edge.
     fn x(&self, ns: u64) -> f64 {
         let Scene { from_ns, to_ns, .. } = *self.scene;
         let share = (ns.clamp(from_ns, to_ns) - from_ns) as f64 / (to_ns - from_ns).max(1) as f64;
-        self.frame.left as f64 + share * (self.frame.width - self.frame.left - RIGHT) as f64
+        self.layout.left as f64 + share * (self.layout.width - self.layout.left - RIGHT) as f64
     }
 
-    fn heights(&self, lane: &Lane) -> (u64, u64) {
-        let name = if self.frame.is_narrow { 16 } else { 0 };
-        let own = if lane.kind == Kind::Client || !lane.reads.is_empty() { 42 } else { 28 };
-        (name, own)
+    fn width_of(&self, span: Span) -> f64 {
+        self.x(span.to_ns) - self.x(span.from_ns)
     }
 
+    /// Stacks the lanes, and returns the band of each.
+    fn bands(&self) -> Vec<Band> {
+        let name_height = if self.layout.is_narrow { 16 } else { 0 };
+        let mut bands = Vec::new();
+        let mut bottom = TOP;
+        for lane in &self.scene.lanes {
+            // A client has belief above ownership, and a resource has writes above reads.
+            let has_two_rows = lane.kind == Kind::Client || !lane.reads.is_empty();
+            let band = Band { top: bottom + name_height, height: if has_two_rows { 42 } else { 28 } };
+            bottom = band.bottom();
+            bands.push(band);
+        }
+        bands
+    }
+
+    /// Draws an interval, with `label` as its tooltip.
     fn bar(&mut self, class: &str, span: Span, (y, height): (u64, u64), label: &str) {
         let (a, b) = (span.from_ns / 1_000, span.to_ns / 1_000);
         let (x, end) = (self.x(span.from_ns), self.x(span.to_ns));
         let label = escaped(label);
+        // `render` replaces the placeholder, since the pattern's ID depends on that of the timeline.
         let fill = if class.starts_with("trouble") { " fill=\"%HATCH%\"" } else { "" };
         let _ = writeln!(
             self.svg,
@@ -106,42 +150,34 @@ impl Drawing<'_> {
     /// Names an interval and its duration above the lanes, clear of the edges.
     fn caption(&mut self, span: Span, name: &str) {
         let Scene { from_ns, to_ns, .. } = *self.scene;
-        let margin_ns = (to_ns - from_ns) / self.frame.width * 80;
+        let margin_ns = (to_ns - from_ns) / self.layout.width * 80;
         let middle_ns = span.from_ns.midpoint(span.to_ns).clamp(from_ns + margin_ns, to_ns - margin_ns);
         let length_ns = span.to_ns - span.from_ns;
-        let length = if length_ns < 120_000_000_000 { seconds(length_ns) } else { long_time(length_ns) };
+        let length = if length_ns < LONG_NS { seconds(length_ns) } else { long_time(length_ns) };
         self.text("overlap-label", middle_ns, TOP - 10, &format!("{name}: {length}"));
     }
 
-    fn render(mut self, id: &str) -> String {
-        let Frame { width, left, is_narrow } = self.frame;
-        let lanes = &self.scene.lanes;
-        let mut tops = Vec::new();
-        let mut y = TOP;
-        for lane in lanes {
-            let (name, own) = self.heights(lane);
-            tops.push((y, y + name));
-            y += name + own;
-        }
-        let bottom = y;
-        let clients = lanes.iter().zip(&tops).filter(|(lane, _)| lane.kind == Kind::Client);
-        let clients_end = clients.map(|(lane, (_, top))| top + self.heights(lane).1).max().unwrap_or(bottom);
+    /// Draws what spans several lanes: double holders, partitions and the outage.
+    fn backdrop(&mut self, bands: &[Band], bottom: u64) {
         let scene = self.scene;
+        let clients = scene.lanes.iter().zip(bands).filter(|(lane, _)| lane.kind == Kind::Client);
+        let clients_end = clients.map(|(_, band)| band.bottom()).max().unwrap_or(bottom);
         for overlap in &scene.overlaps {
             let lasts = seconds(overlap.to_ns - overlap.from_ns);
             let label = format!("two holders for {lasts}, starting at {}", seconds(overlap.from_ns));
             self.bar("overlap", *overlap, (TOP - 4, clients_end - TOP + 4), &label);
         }
-        let cuts =
-            lanes.iter().flat_map(|lane| &lane.impairments).filter(|(_, it)| *it == Impairment::Partitioned);
+        let impairments = scene.lanes.iter().flat_map(|lane| &lane.impairments);
+        let cuts = impairments.filter(|(_, impairment)| *impairment == Impairment::Partitioned);
         let mut cuts: Vec<Span> = cuts.map(|(span, _)| *span).collect();
+        // Every node of a partition has it in its lane, but it is drawn once.
         cuts.sort_by_key(|span| (span.from_ns, span.to_ns));
         cuts.dedup();
         for cut in cuts {
             let label = format!("network partition from {} to {}", seconds(cut.from_ns), seconds(cut.to_ns));
             self.bar("partition", cut, (TOP - 4, bottom - TOP + 4), &label);
         }
-        if let Some(longest) = scene.overlaps.iter().max_by_key(|it| it.to_ns - it.from_ns) {
+        if let Some(longest) = scene.overlaps.iter().max_by_key(|overlap| overlap.to_ns - overlap.from_ns) {
             self.caption(*longest, "two holders");
         }
         if let Some(outage) = scene.outage {
@@ -149,16 +185,22 @@ impl Drawing<'_> {
             self.bar("outage", outage, (TOP - 5, 4), &label);
             self.caption(outage, "outage");
         }
-        self.messages(&tops);
-        for (lane, (name_y, top)) in scene.lanes.iter().zip(&tops) {
-            self.lane(lane, *name_y, *top);
+    }
+
+    fn render(mut self, id: &str) -> String {
+        let Layout { width, left, is_narrow } = self.layout;
+        let (scene, bands) = (self.scene, self.bands());
+        let bottom = bands.last().map_or(TOP, |band| band.bottom());
+        self.backdrop(&bands, bottom);
+        self.messages(&bands);
+        for (lane, band) in scene.lanes.iter().zip(&bands) {
+            self.lane(lane, *band);
         }
         self.axis(bottom);
         let height = bottom + 24;
         let (from, to) = (scene.from_ns / 1_000, scene.to_ns / 1_000);
         let class = if is_narrow { "narrow" } else { "wide" };
-        let first = scene.overlaps.first();
-        let description = match first {
+        let description = match scene.overlaps.first() {
             Some(overlap) => {
                 format!("At {}, two clients believe that they hold the lock.", seconds(overlap.from_ns))
             }
@@ -179,18 +221,27 @@ impl Drawing<'_> {
         )
     }
 
-    fn lane(&mut self, lane: &Lane, name_y: u64, top: u64) {
-        let Frame { width, left, is_narrow } = self.frame;
-        let (_, own) = self.heights(lane);
-        let name_at = if is_narrow { name_y + 13 } else { top + own / 2 + 3 };
+    fn lane(&mut self, lane: &Lane, band: Band) {
+        let Layout { width, left, is_narrow } = self.layout;
+        let Band { top, height } = band;
+        let name_at = if is_narrow { top - 3 } else { top + height / 2 + 3 };
         let _ =
             writeln!(self.svg, "<text class=\"name\" x=\"4\" y=\"{name_at}\">{}</text>", escaped(&lane.name));
-        let line = top + own;
+        let line = band.bottom();
         let _ = writeln!(
             self.svg,
             "<line class=\"lane\" x1=\"{left}\" x2=\"{}\" y1=\"{line}\" y2=\"{line}\"/>",
             width - RIGHT
         );
+        self.lock_state(lane, top);
+        self.impairments(lane, band);
+        self.clock_steps(lane, top);
+        self.reads(lane, top);
+        self.writes(lane, top);
+    }
+
+    /// Draws a client's tenures and beliefs, and the periods in which a server led.
+    fn lock_state(&mut self, lane: &Lane, top: u64) {
         let name = &lane.name;
         for (span, token) in &lane.owned {
             let with_token = token.map_or(String::new(), |token| format!(", token {token}"));
@@ -201,7 +252,7 @@ impl Drawing<'_> {
             );
             self.bar("owned", *span, (top + 23, 12), &label);
             if let Some(token) = token
-                && self.x(span.to_ns) - self.x(span.from_ns) > 18.0
+                && self.width_of(*span) > TOKEN_WIDTH
             {
                 self.text("token", span.from_ns, top + 33, &token.to_string());
             }
@@ -218,27 +269,31 @@ impl Drawing<'_> {
             let label =
                 format!("{name} is the {role} from {} to {}", seconds(span.from_ns), seconds(span.to_ns));
             self.bar("led", *span, (top + 7, 14), &label);
-            if self.x(span.to_ns) - self.x(span.from_ns) > 70.0 {
+            if self.width_of(*span) > WORD_WIDTH {
                 self.text("role", span.from_ns, top + 18, &format!("★ {role}"));
             }
         }
+    }
+
+    fn impairments(&mut self, lane: &Lane, band: Band) {
+        let name = &lane.name;
         for (span, impairment) in &lane.impairments {
-            let what = match impairment {
-                Impairment::Paused => "paused",
-                Impairment::Down => "down",
-                Impairment::Partitioned => "partitioned",
+            let (class, state) = match impairment {
+                Impairment::Paused => ("trouble", "paused"),
+                Impairment::Down => ("trouble gone", "down"),
+                Impairment::Partitioned => ("cut", "partitioned"),
             };
-            let label = format!("{name} is {what} from {} to {}", seconds(span.from_ns), seconds(span.to_ns));
-            let class = match impairment {
-                Impairment::Paused => "trouble",
-                Impairment::Down => "trouble gone",
-                Impairment::Partitioned => "cut",
-            };
-            self.bar(class, *span, (top + 2, own - 4), &label);
-            if *impairment != Impairment::Partitioned && self.x(span.to_ns) - self.x(span.from_ns) > 70.0 {
-                self.text("trouble-label", span.to_ns, top + own - 9, what);
+            let label =
+                format!("{name} is {state} from {} to {}", seconds(span.from_ns), seconds(span.to_ns));
+            self.bar(class, *span, (band.top + 2, band.height - 4), &label);
+            if *impairment != Impairment::Partitioned && self.width_of(*span) > WORD_WIDTH {
+                self.text("trouble-label", span.to_ns, band.bottom() - 9, state);
             }
         }
+    }
+
+    /// Labels each step of the node's clock, and draws a line from there to the end of the scene.
+    fn clock_steps(&mut self, lane: &Lane, top: u64) {
         for (at_ns, by_ns) in &lane.steps {
             let direction = if *by_ns < 0 { "back" } else { "forward" };
             let label = format!("clock {direction} {}", seconds(by_ns.unsigned_abs()));
@@ -250,6 +305,10 @@ impl Drawing<'_> {
                 "<line class=\"clock\" data-a=\"{a}\" data-b=\"{b}\" x1=\"{x1:.1}\" x2=\"{x2:.1}\" y1=\"{y}\" y2=\"{y}\"/>"
             );
         }
+    }
+
+    fn reads(&mut self, lane: &Lane, top: u64) {
+        let name = &lane.name;
         for (at_ns, by) in &lane.reads {
             let label = escaped(&format!("{by} reads from {name} at {}", seconds(*at_ns)));
             let (a, x, y) = (at_ns / 1_000, self.x(*at_ns), top + 36);
@@ -258,7 +317,6 @@ impl Drawing<'_> {
                 "<text class=\"read\" data-a=\"{a}\" x=\"{x:.1}\" y=\"{y}\">R<title>{label}</title></text>"
             );
         }
-        self.writes(lane, top);
     }
 
     fn writes(&mut self, lane: &Lane, top: u64) {
@@ -286,37 +344,39 @@ impl Drawing<'_> {
     }
 
     /// Draws a line for each write and read, from its client to the resource.
-    fn messages(&mut self, tops: &[(u64, u64)]) {
+    fn messages(&mut self, bands: &[Band]) {
         let scene = self.scene;
-        for (lane, (_, to_y)) in scene.lanes.iter().zip(tops) {
-            let reads = lane.reads.iter().map(|(at_ns, by)| ("message reading", by, *at_ns, *at_ns, 25));
-            let writes = lane.writes.iter().map(|it| {
-                (if it.does_harm { "message harm" } else { "message" }, &it.by, it.sent_ns, it.at_ns, 8)
-            });
-            for (class, by, sent_ns, at_ns, depth) in reads.chain(writes) {
-                let from = scene.lanes.iter().zip(tops).find(|(lane, _)| lane.name == *by);
-                let Some((_, (_, from_y))) = from else { continue };
-                let (a, b) = (sent_ns / 1_000, at_ns / 1_000);
-                let (x1, x2) = (self.x(sent_ns), self.x(at_ns));
-                let _ = writeln!(
-                    self.svg,
-                    "<line class=\"{class}\" data-a=\"{a}\" data-b=\"{b}\" x1=\"{x1:.1}\" x2=\"{x2:.1}\" y1=\"{}\" y2=\"{}\"/>",
-                    from_y + 20,
-                    to_y + depth
-                );
+        let band_of =
+            |name: &str| scene.lanes.iter().position(|lane| lane.name == name).map(|index| bands[index]);
+        for (lane, resource) in scene.lanes.iter().zip(bands) {
+            for (at_ns, by) in &lane.reads {
+                let Some(client) = band_of(by) else { continue };
+                self.message("message reading", (*at_ns, client.top + 20), (*at_ns, resource.top + 25));
+            }
+            for write in &lane.writes {
+                let Some(client) = band_of(&write.by) else { continue };
+                let class = if write.does_harm { "message harm" } else { "message" };
+                self.message(class, (write.sent_ns, client.top + 20), (write.at_ns, resource.top + 8));
             }
         }
     }
 
+    fn message(&mut self, class: &str, (sent_ns, y1): (u64, u64), (arrived_ns, y2): (u64, u64)) {
+        let (a, b) = (sent_ns / 1_000, arrived_ns / 1_000);
+        let (x1, x2) = (self.x(sent_ns), self.x(arrived_ns));
+        let _ = writeln!(
+            self.svg,
+            "<line class=\"{class}\" data-a=\"{a}\" data-b=\"{b}\" x1=\"{x1:.1}\" x2=\"{x2:.1}\" y1=\"{y1}\" y2=\"{y2}\"/>"
+        );
+    }
+
+    /// Labels the time axis at the shortest round interval that leaves room for each label.
     fn axis(&mut self, bottom: u64) {
         let Scene { from_ns, to_ns, .. } = *self.scene;
-        let most = if self.frame.is_narrow { 3 } else { (self.frame.width / 90).min(8) };
-        let steps = [
-            1_u64, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 20_000, 60_000, 120_000,
-            600_000, 3_600_000,
-        ];
-        let steps = steps.map(|ms| ms * 1_000_000);
-        let step_ns = steps.into_iter().find(|step| (to_ns - from_ns) / step <= most).unwrap_or(to_ns);
+        let intervals_max = if self.layout.is_narrow { 3 } else { (self.layout.width / 90).min(8) };
+        let steps = TICKS_MS.map(|ms| ms * 1_000_000);
+        let step_ns =
+            steps.into_iter().find(|step| (to_ns - from_ns) / step <= intervals_max).unwrap_or(to_ns);
         let mut at_ns = from_ns.div_ceil(step_ns) * step_ns;
         while at_ns <= to_ns {
             let label = if step_ns >= 1_000_000_000 || at_ns == 0 {

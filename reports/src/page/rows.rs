@@ -1,4 +1,4 @@
-//! The tables of the HTML report.
+//! The details of a scenario's HTML report: its tables, its replay commands and its settings.
 
 use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::expectation::Count;
@@ -51,12 +51,11 @@ pub(super) fn table<'a>(locks: impl Iterator<Item = &'a LockVerdict<'a>>) -> Blo
 
 /// Returns the section that compares measured rates with simulated ones, if there is a model.
 pub(super) fn beside_model(comparisons: &[Comparison]) -> Option<Block> {
-    let row = |it: &Comparison| {
-        let [real, model] = [it.real, it.model].map(|rate| format!("{} of {}", rate.hits, rate.runs));
-        let intervals = if it.agrees { "overlap" } else { "≠ differ" };
-        let cells =
-            [it.workload, label_of_fence(it.fence), &it.count.replace('_', " "), &real, &model, intervals];
-        Row { is_marked: !it.agrees, ..Row::from_iter(cells) }
+    let row = |Comparison { workload, fence, count, real, model, agrees, .. }: &Comparison| {
+        let [real, model] = [real, model].map(|rate| format!("{} of {}", rate.hits, rate.runs));
+        let intervals = if *agrees { "overlap" } else { "≠ differ" };
+        let cells = [*workload, label_of_fence(fence), &count.replace('_', " "), &real, &model, intervals];
+        Row { is_marked: !agrees, ..Row::from_iter(cells) }
     };
     let header = ["workload", "fence", "runs with", "real", "model", "95 % intervals"];
     let table = Block::table("Real and simulated rates", &header, comparisons.iter().map(row));
@@ -65,9 +64,11 @@ pub(super) fn beside_model(comparisons: &[Comparison]) -> Option<Block> {
 
 /// Returns the command that replays the first violation in each row that has one.
 pub(super) fn replays(scenario: &Scenario, results: &Results, program: &Program) -> Vec<String> {
-    let examples = results.rows.iter().filter_map(|it| Some((it.row, Example::of(it.first_example_seed()?))));
-    let mut commands: Vec<_> =
-        examples.map(|(row, example)| command_line::replay(program, scenario, row, example)).collect();
+    let command = |result: &RowResult| {
+        let example = Example::of(result.first_example_seed()?);
+        Some(command_line::replay(program, scenario, result.row, example))
+    };
+    let mut commands: Vec<_> = results.rows.iter().filter_map(command).collect();
     commands.dedup();
     commands
 }
@@ -80,17 +81,18 @@ pub(super) fn settings(scenario: &Scenario, results: &Results) -> Vec<String> {
     }
 }
 
+/// Lists the main parameters, and then the scenario's custom ones.
 fn listed(parameters: &Parameters) -> String {
     let shown = ["clients", "jobs", "lease", "renewals", "work", "latency"];
     // The default number of renewals depends on the lock.
     let known = shown
         .iter()
         .filter_map(|name| parameters.get(name))
-        .filter(|it| it.name != "renewals" || it.origin != Origin::Default);
-    let own = parameters.iter().filter(|it| it.known().is_none());
+        .filter(|parameter| parameter.name != "renewals" || parameter.origin != Origin::Default);
+    let own = parameters.iter().filter(|parameter| parameter.known().is_none());
     known
         .chain(own)
-        .map(|it| format!("{} {}", it.name.replace('_', " "), it.written))
+        .map(|parameter| format!("{} {}", parameter.name.replace('_', " "), parameter.written))
         .collect::<Vec<_>>()
         .join(" · ")
 }

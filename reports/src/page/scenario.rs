@@ -20,8 +20,8 @@ use crate::injected::injected;
 use crate::numbers::counted;
 use crate::signal::{Label, Signal};
 
-/// The size of all examples together, in bytes, which keeps a report under 2 MiB.
-const EXAMPLES_MAX: usize = 1_600_000;
+/// The largest size of all examples together, which keeps a report under 2 MiB.
+const EXAMPLES_BYTES_MAX: usize = 1_600_000;
 
 /// The terms that the page uses, for a reader who has not met them.
 const TERMS: [(&str, &str); 7] = [
@@ -63,10 +63,13 @@ pub(crate) fn page_with(
 ) -> String {
     let (verdicts, measurement) = (Verdicts::of(scenario, results), scenario.measurement());
     let all = failures_first(results, &verdicts);
+    // The page is about the first workload. The others appear only in the headline's notes and the appendix.
     let (locks, others) = all.split_first().map_or((&[][..], &[][..]), |(locks, others)| (locks, others));
     let examples = examples(scenario, results, &verdicts, locks, program);
     let mut headline = headline(scenario, results, locks, others);
-    if let Some(fix) = examples.first().and_then(|it| it.as_ref()?.pair.fix.as_ref())
+    // A fix that was tested on one seed is suggested only if the decision has no advice from all the runs.
+    if let Some(Some(example)) = examples.first()
+        && let Some(fix) = &example.pair.fix
         && headline.signal <= Signal::Warn
         && Decision::new(locks).advice().is_none()
     {
@@ -93,7 +96,7 @@ pub(crate) fn page_with(
         },
     ];
     blocks.splice(..0, opening);
-    blocks.extend(measurement.and_then(|it| rows::beside_model(&it.comparisons)));
+    blocks.extend(measurement.and_then(|measurement| rows::beside_model(&measurement.comparisons)));
     blocks.push(appendix(scenario, results, &all, program));
     let caveat = "The locks are models, not the products: docs/which-lock.md lists what they omit.";
     let mut page = Page::new(headline.title.clone(), headline, &blocks);
@@ -105,7 +108,7 @@ pub(crate) fn page_with(
 fn panel((lock, example): (&LockVerdict<'_>, Option<Illustration>)) -> (String, Section) {
     let omitted = "The run is too large for this page. Its replay command is under Details.";
     let blocks = match example {
-        Some(it) => vec![Block::Note(it.origin), Block::Figure(it.pair.to_string())],
+        Some(Illustration { origin, pair }) => vec![Block::Note(origin), Block::Figure(pair.to_string())],
         None => vec![Block::Note(omitted.to_owned())],
     };
     let (name, badge) = (lock.lock.name, Label::new(standing::label(lock), standing::signal(lock)));
@@ -147,10 +150,11 @@ fn appendix(
 
 /// Returns the locks of each workload. Failing locks and workloads lead, so that clean ones cannot hide them.
 fn failures_first<'r>(results: &Results, verdicts: &Verdicts<'r>) -> Vec<Vec<LockVerdict<'r>>> {
-    let rank = |it: &LockVerdict<'_>| {
-        (it.is_baseline(), !it.has_wrong_data(), standing::signal(it).max(Signal::Warn))
+    // The baseline without a lock is last. Before it come wrong data, then any failure or warning, then the rest.
+    let rank = |lock: &LockVerdict<'_>| {
+        (lock.is_baseline(), !lock.has_wrong_data(), standing::signal(lock).max(Signal::Warn))
     };
-    let mut all: Vec<_> = workloads(results).iter().map(|it| verdicts.of_workload(it)).collect();
+    let mut all: Vec<_> = workloads(results).iter().map(|workload| verdicts.of_workload(workload)).collect();
     all.iter_mut().for_each(|locks| locks.sort_by_key(rank));
     all.sort_by_key(|locks| locks.first().map(rank));
     all
@@ -164,8 +168,9 @@ fn examples(
     locks: &[LockVerdict<'_>],
     program: &Program,
 ) -> Vec<Option<Illustration>> {
-    let mut room = EXAMPLES_MAX;
+    let mut room = EXAMPLES_BYTES_MAX;
     let example = |(index, lock)| {
+        // Only the first example is investigated, because that takes hundreds of runs.
         let example = illustrate(scenario, results, verdicts, lock, index == 0, program)?;
         room = room.checked_sub(example.pair.size())?;
         Some(example)
@@ -189,8 +194,9 @@ fn headline(
     others: &[Vec<LockVerdict<'_>>],
 ) -> Headline {
     let mut notes = inconclusive(scenario, results);
-    let condition = locks.iter().filter(|it| it.has_lost_commits()).find_map(|it| scenario.injects(it.lock));
-    notes.extend(condition.map(|it| format!("Commits were lost under this condition: {it}.")));
+    let condition =
+        locks.iter().filter(|lock| lock.has_lost_commits()).find_map(|lock| scenario.injects(lock.lock));
+    notes.extend(condition.map(|condition| format!("Commits were lost under this condition: {condition}.")));
     for locks in others {
         let decision = Decision::new(locks);
         if decision.signal() <= Signal::Warn {

@@ -42,6 +42,8 @@ impl Case {
     }
 
     /// Returns the smallest run found in which a fault still fires, with the same anomaly for the same reason.
+    ///
+    /// A run with more findings than the original is no simpler, and is not accepted.
     pub(super) fn shrunk(self) -> Case {
         let Some(Rerun { config, result: original, .. }) = Rerun::of(self.config()) else { return self };
         let Some(failure) = signature(&original) else { return self };
@@ -68,22 +70,26 @@ impl Case {
 
 /// Returns the numbers of clients and jobs to try, smallest first.
 fn sizes(clients: u32, jobs: u32) -> Vec<(u32, u32)> {
-    let all =
-        [2, 3, 5].into_iter().flat_map(|few| [1, 2, 4, 16].map(|each| (clients.min(few), jobs.min(each))));
+    let all = [2, 3, 5]
+        .into_iter()
+        .flat_map(|clients_max| [1, 2, 4, 16].map(|jobs_max| (clients.min(clients_max), jobs.min(jobs_max))));
     let mut sizes: Vec<(u32, u32)> = all.collect();
     sizes.sort_by_key(|(clients, jobs)| (clients * jobs, *clients));
     sizes.dedup();
     sizes
 }
 
-/// Returns a run's worst finding and its number. A flaw of the lock ranks above a timing failure, which every lease has.
+/// Returns a run's worst finding and its number, from 1.
+///
+/// An overwritten update ranks below other wrong data, and a mere double holder below both. Among equals, a flaw of
+/// the lock ranks above a timing failure, which every lease has.
 fn worst(run: &SeedResult) -> Option<(usize, &Finding)> {
-    (1..).zip(&run.analysis.findings).min_by_key(|(_, it)| {
-        (it.kind == FindingKind::Overlap, it.kind == FindingKind::DestroyedUpdate, it.blame == Blame::Holder)
+    (1..).zip(&run.analysis.findings).min_by_key(|(_, Finding { kind, blame, .. })| {
+        (*kind == FindingKind::Overlap, *kind == FindingKind::DestroyedUpdate, *blame == Blame::Holder)
     })
 }
 
-/// Returns what shrinking must preserve.
+/// Returns what shrinking must preserve: the worst finding's kind and cause, and whether any fault fired.
 fn signature(run: &SeedResult) -> Option<impl PartialEq + use<>> {
     let (_, worst) = worst(run)?;
     Some((worst.kind, worst.blame.phrase(), worst.assumption, run.struck.contains(&true)))
@@ -92,6 +98,6 @@ fn signature(run: &SeedResult) -> Option<impl PartialEq + use<>> {
 /// Selects the worst finding by number if others have a different cause.
 fn example(run: &SeedResult) -> Example {
     let distinct =
-        worst(run).filter(|(_, worst)| run.analysis.findings.iter().any(|it| it.rule != worst.rule));
+        worst(run).filter(|(_, worst)| run.analysis.findings.iter().any(|other| other.rule != worst.rule));
     Example { seed: run.seed, finding: distinct.map(|(number, _)| number) }
 }

@@ -56,6 +56,7 @@ pub fn html(
     id: &str,
 ) -> String {
     let history = History { header: &output.header, entries: &output.entries, analysis };
+    // A window is at least a millisecond long.
     let window = window.map(|(from_ns, to_ns)| Span { from_ns, to_ns: to_ns.max(from_ns + 1_000_000) });
     Stage::new(history, story, Some(cluster), window, id).to_string()
 }
@@ -64,15 +65,17 @@ pub fn html(
 #[template(path = "stage.html")]
 pub(super) struct Stage {
     pub(super) window: Span,
+    /// The SVG timelines for wide and for narrow screens.
     pictures: String,
     legend: String,
     /// The JSON of the cluster view, which only a simulation can provide.
     pub(super) cluster: Option<String>,
-    /// The steps within the window. Without any, there is nothing to play.
+    /// The narrated steps within the window. Without any, there is nothing to play.
     pub(super) steps: Vec<Step>,
     /// The index of the step that is shown first, or `None` for the outcome.
     pub(super) opening: Option<usize>,
     pub(super) outcome: Badge,
+    /// The parties that the checker blames.
     blame: String,
 }
 
@@ -89,16 +92,17 @@ impl Stage {
         let window = window.unwrap_or_else(|| history.window(story));
         let Span { from_ns, to_ns } = window;
         let mut scene = history.scene(window);
-        scene.add_leaders(header, cluster.map_or(&[], |it| &it.samples));
-        let frames = [if cluster.is_some() { BESIDE } else { WIDE }, NARROW];
-        let steps = story.steps().iter().filter(|it| (from_ns..=to_ns).contains(&it.time_ns));
+        scene.add_leaders(header, cluster.map_or(&[], |cluster| &cluster.samples));
+        let layouts = [if cluster.is_some() { BESIDE } else { WIDE }, NARROW];
+        let steps = story.steps().iter().filter(|step| (from_ns..=to_ns).contains(&step.time_ns));
         let steps: Vec<Step> = steps.cloned().collect();
-        let last = |emphasis| steps.iter().rposition(|it| it.emphasis == emphasis);
+        let last = |emphasis| steps.iter().rposition(|step| step.emphasis == emphasis);
         Stage {
             window,
-            pictures: frames.map(|frame| picture::draw(&scene, frame, id)).join("\n"),
+            pictures: layouts.map(|layout| picture::draw(&scene, layout, id)).join("\n"),
             legend: legend(&scene),
-            cluster: cluster.map(|it| pack::pack(&it.to_json(from_ns, to_ns))),
+            cluster: cluster.map(|cluster| pack::pack(&cluster.to_json(from_ns, to_ns))),
+            // A stage opens at the last step of the most important kind.
             opening: [Emphasis::Harm, Emphasis::Averted, Emphasis::Turn, Emphasis::Fault]
                 .into_iter()
                 .find_map(last),
@@ -121,13 +125,14 @@ impl History<'_> {
     /// Returns the period that the story is about.
     pub(super) fn window(&self, story: &Story) -> Span {
         let finding = story.finding(self.analysis);
-        let told = || story.steps().iter().filter(|it| it.emphasis != Emphasis::Summary);
-        let (from_ns, to_ns) = match (told().next(), told().next_back()) {
+        let narrated = || story.steps().iter().filter(|step| step.emphasis != Emphasis::Summary);
+        let (from_ns, to_ns) = match (narrated().next(), narrated().next_back()) {
             (Some(first), Some(last)) if finding.is_none() && self.analysis.counts.grants > GRANTS_MAX => {
                 with_margin(first.time_ns, last.time_ns)
             }
             _ => {
-                let times = told().filter(|it| it.emphasis != Emphasis::Plain).map(|it| it.time_ns);
+                let times =
+                    narrated().filter(|step| step.emphasis != Emphasis::Plain).map(|step| step.time_ns);
                 let scene = Scene::of(self.header, self.entries, self.analysis, finding, times);
                 (scene.from_ns, scene.to_ns)
             }
@@ -137,6 +142,7 @@ impl History<'_> {
 
     fn scene(&self, window: Span) -> Scene {
         let mut scene = Scene::within(self.header, self.entries, self.analysis, window.from_ns, window.to_ns);
+        // Both have their caption above the lanes, so an outage is shown only without a double holder.
         if scene.overlaps.is_empty() {
             scene.outage = self.outage(window);
         }
@@ -147,10 +153,10 @@ impl History<'_> {
     /// Draws the period of the story in half of a page's width, with its legend and without controls.
     pub(super) fn sketch(&self, story: &Story, id: &str) -> String {
         let scene = self.scene(self.window(story));
-        [BESIDE, NARROW].map(|frame| picture::draw(&scene, frame, id)).join("\n") + &legend(&scene)
+        [BESIDE, NARROW].map(|layout| picture::draw(&scene, layout, id)).join("\n") + &legend(&scene)
     }
 
-    /// Returns the longest outage, if it fills a visible part of the window.
+    /// Returns the longest outage, if it fills more than a tenth of the window.
     fn outage(&self, window: Span) -> Option<Span> {
         let outage = Availability::of(self.header, self.entries, 0).longest?;
         let visible_ns = outage.to_ns.min(window.to_ns).saturating_sub(outage.from_ns.max(window.from_ns));

@@ -1,4 +1,4 @@
-//! The event list of a run.
+//! The step-by-step list under a run's timeline: each narrated step, with the state of the lock after it.
 
 use std::collections::BTreeMap;
 
@@ -19,6 +19,7 @@ pub(super) struct Step {
     pub(super) text: String,
     pub(super) note: String,
     pub(super) class: &'static str,
+    /// The owners, believers, highest token and clock offsets. Empty if they are as after the previous step.
     pub(super) state: String,
 }
 
@@ -26,24 +27,23 @@ pub(super) struct Step {
 pub(super) fn steps(story: &Story, header: &Header, entries: &[Entry], id: &str) -> Vec<Step> {
     let chronicle = Chronicle::of(header, entries);
     let plain = |text: &str| text.replace('\u{a0}', " ");
-    let steps = story.steps().iter().zip(1..).map(|(step, number)| Step {
-        id: format!("{id}-{number}"),
-        at: step.time_ns / 1_000,
-        time: plain(&instant(step.time_ns)),
-        actor: step.actor.clone(),
-        text: plain(&step.text),
-        note: plain(step.note.as_deref().unwrap_or_default()),
-        class: class(step.emphasis),
-        state: state(header, entries, &chronicle, step.index),
-    });
-    // Show the state only when it changes.
-    let mut last = String::new();
-    let steps = steps.map(|step| {
-        let has_changed = step.state != last;
-        last.clone_from(&step.state);
-        Step { state: if has_changed { step.state } else { String::new() }, ..step }
-    });
-    steps.collect()
+    let mut steps = Vec::new();
+    let mut previous_state = String::new();
+    for (step, number) in story.steps().iter().zip(1..) {
+        let state = state(header, entries, &chronicle, step.index);
+        steps.push(Step {
+            id: format!("{id}-{number}"),
+            at: step.time_ns / 1_000,
+            time: plain(&instant(step.time_ns)),
+            actor: step.actor.clone(),
+            text: plain(&step.text),
+            note: plain(step.note.as_deref().unwrap_or_default()),
+            class: class(step.emphasis),
+            state: if state == previous_state { String::new() } else { state.clone() },
+        });
+        previous_state = state;
+    }
+    steps
 }
 
 /// Returns the CSS class of a step.
@@ -68,16 +68,18 @@ fn state(header: &Header, entries: &[Entry], chronicle: &Chronicle, index: u64) 
             _ => {}
         }
     }
-    let who = |worker: WorkerId| header.workers[worker.0 as usize].name.clone();
+    let name_of = |worker: WorkerId| header.workers[worker.0 as usize].name.clone();
     let is_current = |from: u64, to: Option<u64>| from <= index && to.is_none_or(|to| index < to);
     let (mut owners, mut believers) = (Vec::new(), Vec::new());
     for grant in &chronicle.grants {
-        if grant.owned.iter().any(|it| is_current(it.from.index, it.to.map(|(at, _)| at.index))) {
-            owners.extend(grant.worker.map(who));
+        if grant.owned.iter().any(|tenure| is_current(tenure.from.index, tenure.to.map(|(at, _)| at.index))) {
+            owners.extend(grant.worker.map(name_of));
         }
-        let beliefs =
-            grant.believed.iter().filter(|it| is_current(it.from.index, it.to.map(|(at, _)| at.index)));
-        believers.extend(beliefs.map(|it| who(it.worker)));
+        let beliefs = grant
+            .believed
+            .iter()
+            .filter(|belief| is_current(belief.from.index, belief.to.map(|(at, _)| at.index)));
+        believers.extend(beliefs.map(|belief| name_of(belief.worker)));
     }
     let named = |names: Vec<String>| if names.is_empty() { "none".to_owned() } else { names.join(" and ") };
     let highest_token = highest_token

@@ -16,8 +16,8 @@ pub fn page(sweep: &Sweep, results: &[Results], program: &Program) -> String {
     let diagrams = Diagram::all(sweep, results);
     let (title, legend) = (phase::heading(sweep), phase::legend(&diagrams));
     let worst = legend.first().copied().unwrap_or(Phase::Inconclusive);
-    let cells = || diagrams.iter().flat_map(|it| &it.cells);
-    let (affected, all) = (cells().filter(|it| it.phase == worst).count(), cells().count());
+    let cells = || diagrams.iter().flat_map(|diagram| &diagram.cells);
+    let (affected, all) = (cells().filter(|cell| cell.phase == worst).count(), cells().count());
     let unfinished = sweep.points.len().saturating_sub(results.len()) as u64;
     let interrupted =
         (unfinished > 0).then(|| format!("Interrupted: {} did not run.", counted(unfinished, "point")));
@@ -27,6 +27,7 @@ pub fn page(sweep: &Sweep, results: &[Results], program: &Program) -> String {
         counted(all as u64, "cell"),
         phase::name(worst)
     );
+    // A boundary is the best answer. Without one, the share moves up from the reason to the answer.
     let mut sentences = diagrams.iter().find_map(boundary).into_iter().chain([share]);
     let headline = Headline {
         kind: "Sweep".to_owned(),
@@ -37,8 +38,8 @@ pub fn page(sweep: &Sweep, results: &[Results], program: &Program) -> String {
         reason: sentences.collect(),
         notes: interrupted.into_iter().chain([CAVEAT.to_owned()]).collect(),
     };
-    let key = legend.iter().flat_map(|&it| [label(it, phase::name(it)), "\u{2003}".into()]);
-    let sections = diagrams.iter().map(|it| section(it, program));
+    let key = legend.iter().flat_map(|&phase| [label(phase, phase::name(phase)), "\u{2003}".into()]);
+    let sections = diagrams.iter().map(|diagram| section(diagram, program));
     document(
         title,
         headline,
@@ -50,9 +51,9 @@ fn section(diagram: &Diagram<'_>, program: &Program) -> Block {
     let corner = diagram.corner();
     let header =
         Vec::from_iter([&corner].into_iter().chain(&diagram.sweep.axes[0].values).map(String::as_str));
-    let cell = |it: &Cell<'_>| {
-        let word = if it.phase == Phase::Stuck { " stuck" } else { "" };
-        label(it.phase, &it.percent().map(|percent| format!("{percent}{word}")).unwrap_or_default())
+    let cell = |cell: &Cell<'_>| {
+        let word = if cell.phase == Phase::Stuck { " stuck" } else { "" };
+        label(cell.phase, &cell.percent().map(|percent| format!("{percent}{word}")).unwrap_or_default())
     };
     let rows = diagram
         .lines()
@@ -72,7 +73,8 @@ fn label(phase: Phase, text: &str) -> Label {
     }
 }
 
-/// States where the first and the last line with a boundary cross it.
+/// States at which values the lock starts to fail, in the first and the last line of the diagram that has a failing
+/// cell beside a clean one. Returns `None` if no line has.
 fn boundary(diagram: &Diagram<'_>) -> Option<String> {
     let mut crossings = diagram.lines().filter_map(|(_, cells)| {
         let mut neighbours = cells.windows(2).flat_map(|pair| [(&pair[0], &pair[1]), (&pair[1], &pair[0])]);
@@ -81,6 +83,6 @@ fn boundary(diagram: &Diagram<'_>) -> Option<String> {
         let (key, value) = (&diagram.sweep.axes[0].key, &clean.point.values[0]);
         Some(format!("with {} (not with {key}={value})", diagram.sweep.label(failed.point)))
     });
-    let (first, last) = (crossings.next()?, crossings.last().map(|it| format!(", and {it}")));
+    let (first, last) = (crossings.next()?, crossings.last().map(|crossing| format!(", and {crossing}")));
     Some(format!("{} failed {first}{}.", diagram.cells[0].row.row.lock.name, last.unwrap_or_default()))
 }

@@ -11,22 +11,45 @@ use crate::review::{Sizing, exact};
 
 const FONT: (&str, u32) = ("sans-serif", 17);
 /// The factor by which the horizontal axis extends beyond the outer points.
-const MARGIN: f64 = 1.3;
+const X_MARGIN: f64 = 1.3;
+/// That factor for the vertical axis.
+const Y_MARGIN: f64 = 4.0;
+
+/// A lease with its coordinates.
+struct Point<'a> {
+    risk: &'a LeaseRisk,
+    outage_seconds: f64,
+    per_day: f64,
+}
+
+impl Point<'_> {
+    fn position(&self) -> (f64, f64) {
+        (self.outage_seconds, self.per_day)
+    }
+}
+
+/// Returns the outage after a crash, or `None` if the axis has no place for it: it never ended, or was zero.
+fn outage_seconds(risk: &LeaseRisk) -> Option<f64> {
+    let outage = risk.outage?;
+    (!outage.is_open && outage.ns > 0).then(|| outage.ns as f64 / 1e9)
+}
 
 /// Returns the chart, or `None` if there is no trade-off to show.
 pub(super) fn draw(sizing: &Sizing, design: &Design, risks: &[LeaseRisk]) -> Option<String> {
-    let seconds =
-        |it: &LeaseRisk| it.outage.filter(|it| !it.is_open && it.ns > 0).map(|it| it.ns as f64 / 1e9);
-    let points =
-        Vec::from_iter(risks.iter().filter_map(|it| Some((it, (seconds(it)?, sizing.per_day(it)?)))));
-    // On a linear axis, a small rate would look like zero.
-    let rates = || points.iter().map(|(_, at)| at.1);
-    let top = rates().reduce(f64::max).filter(|_| risks.len() > 1)? * 4.0;
-    let bottom = rates().reduce(f64::min)? / 4.0;
-    let left = points.iter().map(|(_, at)| at.0).reduce(f64::min)? / MARGIN;
-    let right = risks.iter().filter_map(seconds).reduce(f64::max)? * MARGIN;
-    let unknown_from =
-        risks.iter().rev().take_while(|it| it.exposure == Exposure::NoData).filter_map(seconds).last();
+    if risks.len() < 2 {
+        return None;
+    }
+    let point =
+        |risk| Some(Point { risk, outage_seconds: outage_seconds(risk)?, per_day: sizing.per_day(risk)? });
+    let points: Vec<Point<'_>> = risks.iter().filter_map(point).collect();
+    let rates = || points.iter().map(|point| point.per_day);
+    let top = rates().reduce(f64::max)? * Y_MARGIN;
+    let bottom = rates().reduce(f64::min)? / Y_MARGIN;
+    let left = points.iter().map(|point| point.outage_seconds).reduce(f64::min)? / X_MARGIN;
+    let right = risks.iter().filter_map(outage_seconds).reduce(f64::max)? * X_MARGIN;
+    // The longest leases have no rate if no observed pause was as long. Their area is shaded, not drawn as zero.
+    let without_data = risks.iter().rev().take_while(|risk| risk.exposure == Exposure::NoData);
+    let unknown_from = without_data.filter_map(outage_seconds).last();
     let number = |value: &f64| {
         if *value >= 0.999 {
             grouped(value.round() as u64)
@@ -36,9 +59,9 @@ pub(super) fn draw(sizing: &Sizing, design: &Design, risks: &[LeaseRisk]) -> Opt
     };
     let text = |colour| FONT.into_font().color(colour).pos(Pos::new(HPos::Center, VPos::Bottom));
     Some(plot((520, 270), &sizing.conclusion(design, risks), |area| {
-        let ticks = Vec::from_iter(
-            risks.iter().filter_map(seconds).map(f64::round).filter(|it| (left..right).contains(it)),
-        );
+        let ticks = risks.iter().filter_map(outage_seconds).map(f64::round);
+        let ticks: Vec<f64> = ticks.filter(|seconds| (left..right).contains(seconds)).collect();
+        // On a linear axis, a small rate would look like zero.
         let mut chart =
             ChartBuilder::on(area).margin(8).x_label_area_size(42).y_label_area_size(72).build_cartesian_2d(
                 (left..right).log_scale().with_key_points(ticks),
@@ -66,14 +89,14 @@ pub(super) fn draw(sizing: &Sizing, design: &Design, risks: &[LeaseRisk]) -> Opt
             )])?;
         }
         chart.draw_series([PathElement::new(
-            Vec::from_iter(points.iter().map(|it| it.1)),
+            Vec::from_iter(points.iter().map(Point::position)),
             WARN.stroke_width(2),
         )])?;
-        chart.draw_series(points.iter().map(|(risk, at)| {
-            let radius = if is_own(design, risk) { 7 } else { 4 };
-            EmptyElement::at(*at)
+        chart.draw_series(points.iter().map(|point| {
+            let radius = if is_own(design, point.risk) { 7 } else { 4 };
+            EmptyElement::at(point.position())
                 + Circle::new((0, 0), radius, WARN.filled())
-                + Text::new(exact(risk.granted_ns), (8, -9), text(&INK))
+                + Text::new(exact(point.risk.granted_ns), (8, -9), text(&INK))
         }))?;
         Ok(())
     }))

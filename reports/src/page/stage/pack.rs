@@ -10,23 +10,23 @@ use serde_json::{Value, json};
 /// the previous one]`, followed by the time until it expires or arrives, if it does.
 pub(super) fn pack(json: &str) -> String {
     let mut data: Value = serde_json::from_str(json).expect("a cluster is valid JSON");
-    let (mut shapes, mut numbers) = (Vec::new(), BTreeMap::new());
-    let mut number = |shape: Value| {
-        *numbers.entry(shape.to_string()).or_insert_with(|| {
+    let (mut shapes, mut indices) = (Vec::new(), BTreeMap::new());
+    let mut shape_index = |shape: Value| {
+        *indices.entry(shape.to_string()).or_insert_with(|| {
             shapes.push(shape);
             shapes.len() - 1
         })
     };
     for (list, keys) in [("states", ["at", "expires"]), ("messages", ["sent", "arrived"])] {
         let mut previous = 0;
-        for item in data[list].as_array_mut().into_iter().flatten() {
-            let [start, end] = keys.map(|key| item.as_object_mut()?.remove(key)?.as_i64());
+        for record in data[list].as_array_mut().into_iter().flatten() {
+            let [start, end] = keys.map(|key| record.as_object_mut()?.remove(key)?.as_i64());
             let start = start.expect("states and messages have a time");
-            for entry in item.get_mut("log").and_then(Value::as_array_mut).into_iter().flatten() {
-                *entry = number(entry.take()).into();
+            for entry in record.get_mut("log").and_then(Value::as_array_mut).into_iter().flatten() {
+                *entry = shape_index(entry.take()).into();
             }
-            let (shape, since) = (number(item.take()), start - previous);
-            *item = end.map_or_else(|| json!([shape, since]), |end| json!([shape, since, end - start]));
+            let (shape, since) = (shape_index(record.take()), start - previous);
+            *record = end.map_or_else(|| json!([shape, since]), |end| json!([shape, since, end - start]));
             previous = start;
         }
     }

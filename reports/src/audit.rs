@@ -1,4 +1,4 @@
-//! The report card of an audit, worded once for every format.
+//! The report card of a lock library's audit. [`Card`] words it once, so that the formats cannot disagree.
 
 mod conclusion;
 mod design;
@@ -27,7 +27,9 @@ pub(crate) struct Card {
     pub(crate) subject: String,
     pub(crate) conclusion: Conclusion,
     pub(crate) groups: Vec<Group>,
+    /// The requests of a run without a fault, as cells like those of [`Line::evidence`].
     pub(crate) trace: Vec<[String; 4]>,
+    /// The sentences on the client's measured settings.
     pub(crate) behaviour: String,
     /// Each adapter error after its count, most frequent first.
     errors: Vec<(u64, String)>,
@@ -58,8 +60,8 @@ pub(crate) struct Line {
 impl Card {
     pub(crate) fn new(audit: &Audit) -> Card {
         let group = |severity, title| {
-            let results = relevant(audit).filter(|it| it.check.severity() == severity);
-            Group { title, lines: results.map(|it| Line::new(it, audit)).collect() }
+            let results = relevant(audit).filter(|result| result.check.severity() == severity);
+            Group { title, lines: results.map(|result| Line::new(result, audit)).collect() }
         };
         Card {
             subject: subject(audit),
@@ -70,12 +72,12 @@ impl Card {
                 group(Severity::Caution, "Cautions (common weaknesses and limits of every lease; exit 0)"),
             ]
             .into_iter()
-            .filter(|it| !it.lines.is_empty())
+            .filter(|group| !group.lines.is_empty())
             .collect(),
             trace: audit.trace.iter().map(cells).collect(),
             behaviour: measured::sentences(audit),
             errors: audit.adapter_errors.iter().map(|(text, count)| (*count, one_line(text))).collect(),
-            notes: audit.notes.iter().map(|it| one_line(it)).collect(),
+            notes: audit.notes.iter().map(|note| one_line(note)).collect(),
         }
     }
 
@@ -103,10 +105,12 @@ impl Line {
             outcome: CheckOutcome::of(result, audit),
             explanation: one_line(outcome::explanation(result, audit)),
             evidence: result.evidence.iter().map(cells).collect(),
-            cast: match result.evidence.iter().any(|it| it.actor == "fault") {
-                _ if audit.is_election => "Each letter stands for a candidate.",
-                true => "Client A suffers the fault, and client B competes for the lock.",
-                false => "Each letter stands for a client.",
+            cast: if audit.is_election {
+                "Each letter stands for a candidate."
+            } else if result.evidence.iter().any(|step| step.actor == "fault") {
+                "Client A suffers the fault, and client B competes for the lock."
+            } else {
+                "Each letter stands for a client."
             },
             kind: Classification::kind_of(result, audit),
             known_failure: Classification::of(result, audit).map(Classification::note),
@@ -150,14 +154,15 @@ impl Line {
     }
 }
 
-/// Returns the results without those of an election if the client is a lock, and the other way round.
+/// Returns the results without those of an election if the client is a lock, and the other way round. A result that
+/// affects the exit status is never left out.
 fn relevant(audit: &Audit) -> impl Iterator<Item = &CheckResult> {
-    let is_own = |it: &CheckResult| is_election_check(it.check) == audit.is_election;
-    audit.results.iter().filter(move |it| is_own(it) || it.exit() != Exit::AsExpected)
+    let is_own = |result: &CheckResult| is_election_check(result.check) == audit.is_election;
+    audit.results.iter().filter(move |result| is_own(result) || result.exit() != Exit::AsExpected)
 }
 
 fn subject(audit: &Audit) -> String {
-    let library = [&audit.library].into_iter().chain(&audit.adapter).find(|it| !it.trim().is_empty());
+    let library = [&audit.library].into_iter().chain(&audit.adapter).find(|name| !name.trim().is_empty());
     let server = audit.server.as_deref().unwrap_or("its own service");
     let count = match AuditServer::named(&audit.server_kind) {
         Some(AuditServer::Redlock) => ", five servers",

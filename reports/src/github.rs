@@ -38,7 +38,9 @@ pub fn whole_summary(whole: Whole<'_>) -> String {
     let Whole { report, designs, .. } = whole;
     let mut blocks = vec![Block::Title(format!("Locks: {}", whole_totals(whole)))];
     if !designs.is_empty() {
-        let row = |it: &DesignOutcome| vec![sign(it.status()).to_owned(), it.file.clone(), message(it)];
+        let row = |design: &DesignOutcome| {
+            vec![sign(design.status()).to_owned(), design.file.clone(), message(design)]
+        };
         blocks.push(Block::table(
             "Designs",
             &["", "design", "result"],
@@ -76,6 +78,7 @@ pub fn annotations(report: &Report) -> String {
     whole_annotations(report.with(&[]))
 }
 
+/// Returns the level of an annotation, or `None` if the status needs none.
 fn level(status: Status) -> Option<&'static str> {
     match status {
         Status::Passed => None,
@@ -86,8 +89,11 @@ fn level(status: Status) -> Option<&'static str> {
 
 /// Like [`annotations`], for design files too.
 pub fn whole_annotations(Whole { report, designs, .. }: Whole<'_>) -> String {
-    let mut all =
-        Vec::from_iter(designs.iter().filter_map(|it| Some((level(it.status())?, &it.file, message(it)))));
+    let mut all = Vec::new();
+    for design in designs {
+        let Some(level) = level(design.status()) else { continue };
+        all.push((level, &design.file, message(design)));
+    }
     for outcome in &report.outcomes {
         let Some(level) = level(outcome.status()) else { continue };
         let messages: Vec<String> = match &outcome.verdict {
@@ -98,8 +104,10 @@ pub fn whole_annotations(Whole { report, designs, .. }: Whole<'_>) -> String {
         };
         all.extend(messages.into_iter().map(|message| (level, &outcome.file, message)));
     }
+    // Errors come first, so that warnings cannot displace them.
     all.sort_by_key(|(level, ..)| *level != "error");
     let left_out = all.len().saturating_sub(ANNOTATIONS_MAX);
+    // The notice about the omitted ones takes one of the places.
     let shown = if left_out > 0 { ANNOTATIONS_MAX - 1 } else { ANNOTATIONS_MAX };
     let mut text = String::new();
     for (level, file, message) in all.iter().take(shown) {
@@ -129,6 +137,7 @@ fn escape_message(text: &str) -> String {
     escape::terminal(text, false).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
+/// Escapes a value before the `::` of a workflow command, where a colon or a comma would end it.
 fn escape_property(text: &str) -> String {
     escape_message(text).replace(':', "%3A").replace(',', "%2C")
 }

@@ -31,8 +31,8 @@ pub fn junit(report: &Report) -> Result<String, SerializeError> {
 /// # Errors
 /// Fails if serialization does.
 pub fn whole_junit(Whole { report, designs, .. }: Whole<'_>) -> Result<String, SerializeError> {
-    let scenarios = report.outcomes.iter().map(|it| test_suite(it, &report.program));
-    let designs = designs.iter().map(|it| design::test_suite(it, &report.program));
+    let scenarios = report.outcomes.iter().map(|outcome| test_suite(outcome, &report.program));
+    let designs = designs.iter().map(|outcome| design::test_suite(outcome, &report.program));
     render::junit::render("suite", scenarios.chain(designs).collect())
 }
 
@@ -48,8 +48,9 @@ fn test_suite(outcome: &Outcome, program: &Program) -> TestSuite {
                 suite.add(case_name(row), status(verdict, row, program));
             }
             if !verdict.deterministic {
+                // Nondeterminism is the internal error that no single run shows.
                 let fault = verdict.own_faults().into_iter().find(|fault| fault.example.is_none());
-                let message = fault.map(|it| it.message).unwrap_or_default();
+                let message = fault.map(|fault| fault.message).unwrap_or_default();
                 suite.add("gives the same on a second run", TestStatus::error("fault of ours", &message));
             }
             suite.properties.push(("digest", verdict.results.digest().to_string()));
@@ -64,12 +65,15 @@ fn case_name(row: &RowResult) -> String {
     format!("{}, fence {}, {}", row.row.lock.name, fence_name(row.row.fence), row.row.workload.name)
 }
 
+/// Returns the status of a row. It passes only if it was judged and met an expectation, and is otherwise skipped.
 fn status(verdict: &Verdict, row: &RowResult, program: &Program) -> TestStatus {
-    let internal =
-        verdict.own_faults().into_iter().find(|fault| fault.example.is_some_and(|(of, _)| of == row.row));
-    if let Some((fault, (of, example))) = internal.and_then(|fault| Some((fault.message, fault.example?))) {
-        let replay = command_line::replay(program, &verdict.scenario, of, example);
-        return TestStatus::error("fault of ours", &format!("{fault}\n{replay}"));
+    for fault in verdict.own_faults() {
+        if let Some((faulty_row, example)) = fault.example
+            && faulty_row == row.row
+        {
+            let replay = command_line::replay(program, &verdict.scenario, faulty_row, example);
+            return TestStatus::error("fault of ours", &format!("{}\n{replay}", fault.message));
+        }
     }
     let failures: Vec<&Failure> = verdict.failures.iter().filter(|failure| failure.row == row.row).collect();
     if !failures.is_empty() {

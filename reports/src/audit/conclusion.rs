@@ -19,61 +19,88 @@ pub(crate) struct Conclusion {
     pub(crate) scope: String,
 }
 
+/// The severities whose checks can affect the exit status.
+const DEFECTS: &[Severity] = &[Severity::Safety, Severity::Availability];
+
+/// The checks that a conclusion names.
+struct Checks<'a> {
+    safety: Vec<&'a CheckResult>,
+    availability: Vec<&'a CheckResult>,
+    /// The failures that `--allow` accepts.
+    allowed: Vec<&'a CheckResult>,
+    undecided: Vec<&'a CheckResult>,
+}
+
 impl Conclusion {
     pub(super) fn new(audit: &Audit) -> Conclusion {
-        let results = |outcome, severities: &[Severity]| {
-            let is_wanted = |it: &&CheckResult| {
-                CheckOutcome::of(it, audit) == outcome && severities.contains(&it.check.severity())
-            };
-            Vec::from_iter(relevant(audit).filter(is_wanted))
+        let checks = Checks {
+            safety: results(audit, CheckOutcome::Defect, &[Severity::Safety]),
+            availability: results(audit, CheckOutcome::Defect, &[Severity::Availability]),
+            allowed: results(audit, CheckOutcome::Allowed, DEFECTS),
+            undecided: results(audit, CheckOutcome::Inconclusive, DEFECTS),
         };
-        let defects = [Severity::Safety, Severity::Availability];
-        let [safety, availability] = defects.map(|it| results(CheckOutcome::Defect, &[it]));
-        let allowed = results(CheckOutcome::Allowed, &defects);
-        let undecided = names(results(CheckOutcome::Inconclusive, &defects));
-        let untested = names(results(
-            CheckOutcome::NotTested,
-            &[Severity::Safety, Severity::Availability, Severity::Caution],
-        ));
+        let (signal, answer) = checks.answer(audit);
+        Conclusion { signal, answer, reason: checks.reason(audit), scope: scope(audit, signal) }
+    }
 
+    /// Returns the sentences after the answer.
+    pub(crate) fn details(&self) -> String {
+        format!("{} {}", self.reason, self.scope).trim_start().to_owned()
+    }
+
+    /// Returns the answer and the sentences after it.
+    pub(crate) fn text(&self) -> String {
+        format!("{} {}", self.answer, self.details())
+    }
+}
+
+impl Checks<'_> {
+    /// Words the audit's exit status.
+    fn answer(&self, audit: &Audit) -> (Signal, String) {
+        let Checks { safety, availability, allowed, undecided } = self;
         let failed = |failures: &[&CheckResult], consequence: &str| {
             let subject = if audit.is_election { "election" } else { "client" };
             (Signal::Fail, format!("This {subject} has a {} that can {consequence}.", cause(failures, audit)))
         };
-        let (signal, answer) = match audit.exit() {
+        match audit.exit() {
             Exit::Interrupted => {
                 let signal =
                     if safety.is_empty() && availability.is_empty() { Signal::Unknown } else { Signal::Fail };
                 (signal, "Interrupted: the audit is incomplete, so no check counts as passed.".into())
             }
-            Exit::Safety if audit.is_election => failed(&safety, "admit a second leader"),
-            Exit::Liveness if audit.is_election => failed(&availability, "leave it without a leader"),
-            Exit::Safety => failed(&safety, "admit a second holder or defeat a fence"),
-            Exit::Liveness => failed(&availability, "leave the lock, or the client, unusable"),
+            Exit::Safety if audit.is_election => failed(safety, "admit a second leader"),
+            Exit::Liveness if audit.is_election => failed(availability, "leave it without a leader"),
+            Exit::Safety => failed(safety, "admit a second holder or defeat a fence"),
+            Exit::Liveness => failed(availability, "leave the lock, or the client, unusable"),
             Exit::AsExpected if allowed.is_empty() => {
                 (Signal::Pass, "No defect was found in this client.".into())
             }
             Exit::AsExpected => {
-                let noun = if are_limits(&allowed, audit) { "documented limits" } else { "defects" };
+                let noun = if are_limits(allowed, audit) { "documented limits" } else { "defects" };
                 (Signal::Warn, format!("This client has only {noun} that --allow accepts."))
             }
             _ if undecided.is_empty() => {
                 (Signal::Unknown, "Inconclusive: no check for a defect was tested.".into())
             }
             _ => (Signal::Unknown, "Inconclusive: the audit could not decide every check.".into()),
-        };
+        }
+    }
 
+    /// Names the failed checks, from known bugs to documented limits within each group, and then the undecided ones.
+    fn reason(&self, audit: &Audit) -> String {
+        let Checks { safety, availability, allowed, undecided } = self;
         let mut reason = Vec::new();
         for (group, failures) in [("Safety", safety), ("Availability", availability), ("Allowed", allowed)] {
             for kind in [Some(Kind::Bug), None, Some(Kind::Limit)] {
-                let names =
-                    names(failures.iter().copied().filter(|it| Classification::kind_of(it, audit) == kind));
+                let is_of_kind = |result: &&CheckResult| Classification::kind_of(result, audit) == kind;
+                let names = names(failures.iter().copied().filter(is_of_kind));
                 if !names.is_empty() {
                     let plural = if names.len() == 1 { "" } else { "s" };
                     reason.push(format!("{group} {}{plural}: {}.", noun(kind), enumeration(&names)));
                 }
             }
         }
+        // An interruption leaves every check that has not failed undecided, which the answer already says.
         if !undecided.is_empty() && !audit.interrupted {
             let advice = if audit.adapter_crashed {
                 "The client exited or broke the protocol. The library may have ended the process, or the adapter may not \
@@ -81,40 +108,51 @@ impl Conclusion {
             } else {
                 "The reasons are below."
             };
-            reason.push(format!("Undecided: {}. {advice}", enumeration(&undecided)));
+            reason.push(format!("Undecided: {}. {advice}", enumeration(&names(undecided.iter().copied()))));
         }
-        let mut scope = vec![extent(audit)];
-        if matches!(signal, Signal::Pass | Signal::Warn) {
-            let limit = match audit.is_election {
-                true => "That does not rule out two leaders: a paused one can still be replaced unnoticed.",
-                false => "That does not make the lock safe: a holder can still lose it unnoticed.",
-            };
-            scope.push(limit.to_owned());
-        }
-        scope.extend((!untested.is_empty()).then(|| format!("Not tested: {}.", enumeration(&untested))));
-        scope.extend(
-            (!audit.not_tried.is_empty()).then(|| format!("Not tried: {}.", enumeration(&audit.not_tried))),
-        );
-        Conclusion { signal, answer, reason: reason.join(" "), scope: scope.join(" ") }
+        reason.join(" ")
     }
+}
 
-    /// Returns the sentences after the answer.
-    pub(crate) fn details(&self) -> String {
-        format!("{} {}", self.reason, self.scope).trim_start().to_owned()
+/// States what the audit tried and what it did not, so that a pass is not read as a guarantee.
+fn scope(audit: &Audit, signal: Signal) -> String {
+    let mut scope = vec![extent(audit)];
+    if matches!(signal, Signal::Pass | Signal::Warn) {
+        let limit = match audit.is_election {
+            true => "That does not rule out two leaders: a paused one can still be replaced unnoticed.",
+            false => "That does not make the lock safe: a holder can still lose it unnoticed.",
+        };
+        scope.push(limit.to_owned());
     }
+    let severities = [Severity::Safety, Severity::Availability, Severity::Caution];
+    let untested = names(results(audit, CheckOutcome::NotTested, &severities));
+    if !untested.is_empty() {
+        scope.push(format!("Not tested: {}.", enumeration(&untested)));
+    }
+    if !audit.not_tried.is_empty() {
+        scope.push(format!("Not tried: {}.", enumeration(&audit.not_tried)));
+    }
+    scope.join(" ")
+}
+
+fn results<'a>(audit: &'a Audit, outcome: CheckOutcome, severities: &[Severity]) -> Vec<&'a CheckResult> {
+    let is_wanted = |result: &&CheckResult| {
+        CheckOutcome::of(result, audit) == outcome && severities.contains(&result.check.severity())
+    };
+    relevant(audit).filter(is_wanted).collect()
 }
 
 fn names<'a>(results: impl IntoIterator<Item = &'a CheckResult>) -> Vec<String> {
-    results.into_iter().map(|it| it.check.name().to_owned()).collect()
+    results.into_iter().map(|result| result.check.name().to_owned()).collect()
 }
 
 fn are_limits(failures: &[&CheckResult], audit: &Audit) -> bool {
-    failures.iter().all(|it| Classification::kind_of(it, audit) == Some(Kind::Limit))
+    failures.iter().all(|failure| Classification::kind_of(failure, audit) == Some(Kind::Limit))
 }
 
 /// Names the worst cause of the failures. A documented limit must not excuse an unclassified failure beside it.
 fn cause(failures: &[&CheckResult], audit: &Audit) -> &'static str {
-    if failures.iter().any(|it| Classification::kind_of(it, audit) == Some(Kind::Bug)) {
+    if failures.iter().any(|failure| Classification::kind_of(failure, audit) == Some(Kind::Bug)) {
         "known bug"
     } else if are_limits(failures, audit) {
         "documented limit"

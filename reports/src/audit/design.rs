@@ -1,4 +1,7 @@
-//! An audited client as a design file for `fencepost review`.
+//! Writes an audited client as a design file for `fencepost review`, which `audit --print-design` prints.
+//!
+//! `model` chooses the nearest simulated lock, and `settings` gives it the measured values. The file's comments list
+//! every point in which the model differs from the client, because a review says nothing about those.
 
 mod model;
 mod settings;
@@ -12,6 +15,7 @@ use super::{Card, measured};
 use crate::numbers::wrapped;
 use model::Model;
 
+/// The width at which the file's comments are wrapped.
 const WIDTH: usize = 100;
 
 /// A design that simulates an audited client.
@@ -61,36 +65,41 @@ impl DesignFile {
         let model = Model::nearest(audit, server);
         let filter =
             RowFilter { locks: vec![model.lock.into()], fences: vec!["off".into()], ..RowFilter::default() };
-        let mut design = Design::select(&Design::defaults(), &filter).map_err(|it| it.to_string())?.remove(0);
-        for setting in model.setting.iter().map(|it| (*it).to_owned()) {
-            design = design.amended(None, None, &[setting]).map_err(|it| it.to_string())?;
+        let mut design =
+            Design::select(&Design::defaults(), &filter).map_err(|error| error.to_string())?.remove(0);
+        if let Some(setting) = model.setting {
+            design = design.amended(None, None, &[setting.to_owned()]).map_err(|error| error.to_string())?;
         }
         let draft = settings::apply(design, &model, audit);
 
         let card = Card::new(audit);
-        let conclusion = format!("{} {}", card.conclusion.answer, card.conclusion.details());
+        let conclusion = card.conclusion.text();
         let differences = [unmodelled_checks(audit, &model), draft.differences].concat();
         let mut comments = vec![format!("{}. {conclusion}", card.title()), card.behaviour];
-        comments.extend(model.covers.iter().filter(|it| has_failed(audit, **it)).map(|check| {
+        comments.extend(model.covers.iter().filter(|check| has_failed(audit, **check)).map(|check| {
             format!("{} stands for the finding {}.", model.setting.unwrap_or(model.lock), check.name())
         }));
         comments.extend(draft.instructions);
-        let mut text = String::from_iter(comments.iter().map(|it| wrapped(it, WIDTH, "# ", "# ") + "\n#\n"));
+        let mut text =
+            String::from_iter(comments.iter().map(|comment| wrapped(comment, WIDTH, "# ", "# ") + "\n#\n"));
         if !differences.is_empty() {
             text +=
                 "# The model differs from the client, so a review that passes does not cover these points:\n";
-            text.extend(differences.iter().map(|it| wrapped(it, WIDTH, "# - ", "#   ") + "\n"));
+            text.extend(
+                differences.iter().map(|difference| wrapped(difference, WIDTH, "# - ", "#   ") + "\n"),
+            );
             text += "#\n";
         }
-        let differences =
-            differences.iter().map(|it| format!("not in the design: {}", it.replace('\u{a0}', " ")));
+        let differences = differences
+            .iter()
+            .map(|difference| format!("not in the design: {}", difference.replace('\u{a0}', " ")));
         let warnings = [conclusion].into_iter().chain(differences).collect();
         Ok(DesignFile { text: text + &draft.design.text(), warnings })
     }
 }
 
 fn status(audit: &Audit, check: Check) -> Option<Status> {
-    audit.results.iter().find(|it| it.check == check).map(|it| it.status)
+    audit.results.iter().find(|result| result.check == check).map(|result| result.status)
 }
 
 /// Ignores `--allow`: an accepted defect is still part of the design.
@@ -100,7 +109,7 @@ fn has_failed(audit: &Audit, check: Check) -> bool {
 
 fn unmodelled_checks(audit: &Audit, model: &Model) -> Vec<String> {
     let is_modelled = |check| model.covers.contains(&check) || settings::COVERED.contains(&check);
-    let unmodelled = audit.results.iter().filter(|it| !is_modelled(it.check));
+    let unmodelled = audit.results.iter().filter(|result| !is_modelled(result.check));
     let difference = |check: Check, status| match status {
         Status::Passed | Status::NotTested => None,
         Status::Failed => {
@@ -108,5 +117,5 @@ fn unmodelled_checks(audit: &Audit, model: &Model) -> Vec<String> {
         }
         _ => Some(format!("The check {} was inconclusive, and the model assumes a pass.", check.name())),
     };
-    unmodelled.filter_map(|it| difference(it.check, it.status)).collect()
+    unmodelled.filter_map(|result| difference(result.check, result.status)).collect()
 }

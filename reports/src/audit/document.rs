@@ -49,21 +49,24 @@ impl Card {
     /// Returns a row for each check, and then the sections of those that failed.
     pub(crate) fn results(&self, cautions: Cautions) -> Vec<Block> {
         let has_section =
-            |it: &Line| it.outcome.is_finding() && (cautions != Cautions::InRow || !it.is_caution());
-        let row = |it: &Line| {
-            let is_long = it.outcome == CheckOutcome::Caution && cautions == Cautions::InRow;
-            let text =
-                if is_long { format!("{} {}", it.explanation, it.check.repair()) } else { it.summary() };
+            |line: &Line| line.outcome.is_finding() && (cautions != Cautions::InRow || !line.is_caution());
+        let row = |line: &Line| {
+            let is_long = line.outcome == CheckOutcome::Caution && cautions == Cautions::InRow;
+            let text = if is_long {
+                format!("{} {}", line.explanation, line.check.repair())
+            } else {
+                line.summary()
+            };
             CheckRow {
-                result: it.outcome.label(),
-                name: it.check.name(),
+                result: line.outcome.label(),
+                name: line.check.name(),
                 text,
                 is_long,
-                has_section: has_section(it),
+                has_section: has_section(line),
             }
         };
         let groups = self.groups.iter().map(|group| (group.title, group.lines.iter().map(row).collect()));
-        let sections = self.lines().filter(|it| has_section(it)).map(|it| it.section(cautions));
+        let sections = self.lines().filter(|line| has_section(line)).map(|line| line.section(cautions));
         [Block::Checks(groups.collect())].into_iter().chain(sections).collect()
     }
 

@@ -17,7 +17,7 @@ pub fn json(audit: &Audit) -> String {
         "version": env!("CARGO_PKG_VERSION"),
         "exit_code": audit.exit().code(),
         "interrupted": audit.interrupted,
-        "conclusion": format!("{} {}", conclusion.answer, conclusion.details()),
+        "conclusion": conclusion.text(),
         "library": audit.library,
         "adapter": audit.adapter,
         "server_kind": audit.server_kind,
@@ -25,7 +25,7 @@ pub fn json(audit: &Audit) -> String {
         "election": audit.is_election,
         "not_tried": audit.not_tried,
         "experiments": audit.experiments,
-        "checks": Value::from_iter(audit.results.iter().map(|it| check(it, audit))),
+        "checks": Value::from_iter(audit.results.iter().map(|result| check(result, audit))),
         "trace": steps(&audit.trace),
         "behaviour": measured::is_measured(audit).then(|| behaviour(&audit.behaviour)),
         "adapter_errors": Value::from_iter(errors),
@@ -67,23 +67,23 @@ fn known_failure(Classification { known, is_same_version }: Classification) -> V
 }
 
 fn steps(steps: &[Step]) -> Value {
-    let step = |it: &Step| json!({ "time_ns": ns(it.time), "actor": it.actor, "action": it.action, "result": it.result });
+    let step = |step: &Step| json!({ "time_ns": ns(step.time), "actor": step.actor, "action": step.action, "result": step.result });
     steps.iter().map(step).collect()
 }
 
-fn behaviour(it: &Behaviour) -> Value {
+fn behaviour(measured: &Behaviour) -> Value {
     json!({
-        "requested_lease_ns": ns(it.requested_lease),
-        "requested_retry_ns": ns(it.requested_retry),
-        "lease_ns": it.lease.map(ns),
-        "renews": it.renews,
-        "renewal_period_ns": it.renewal_period.map(ns),
-        "retry_delay_ns": it.retry_delay.map(ns),
-        "subscribes": it.subscribes,
-        "resends": it.resends,
-        "request_timeout_ns": it.request_timeout.map(ns),
-        "has_tokens": it.has_tokens,
-        "loss_detection": match it.loss_detection {
+        "requested_lease_ns": ns(measured.requested_lease),
+        "requested_retry_ns": ns(measured.requested_retry),
+        "lease_ns": measured.lease.map(ns),
+        "renews": measured.renews,
+        "renewal_period_ns": measured.renewal_period.map(ns),
+        "retry_delay_ns": measured.retry_delay.map(ns),
+        "subscribes": measured.subscribes,
+        "resends": measured.resends,
+        "request_timeout_ns": measured.request_timeout.map(ns),
+        "has_tokens": measured.has_tokens,
+        "loss_detection": match measured.loss_detection {
             LossDetection::Renewal => "renewal",
             LossDetection::Deadline => "deadline",
             LossDetection::Server => "server",

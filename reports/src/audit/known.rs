@@ -45,7 +45,7 @@ pub(super) enum Kind {
 #[derive(Clone, Copy)]
 pub(super) struct Classification {
     pub(super) known: &'static KnownFailure,
-    /// If not, the check may have failed for another cause.
+    /// Whether the audited version is the one in `known.toml`. If not, the check may have failed for another cause.
     pub(super) is_same_version: bool,
 }
 
@@ -63,7 +63,8 @@ impl Classification {
 
     /// Returns the kind of a failure, or `None` if none is recorded for this version of the library.
     pub(super) fn kind_of(result: &CheckResult, audit: &Audit) -> Option<Kind> {
-        Classification::of(result, audit).filter(|it| it.is_same_version).map(|it| it.known.kind)
+        let Classification { known, is_same_version } = Classification::of(result, audit)?;
+        is_same_version.then_some(known.kind)
     }
 
     /// Returns a label, and the sentences that follow it.

@@ -13,8 +13,8 @@ pub(super) fn sentences(audit: &Audit) -> String {
     if !is_measured(audit) {
         return "The audit ended before it had measured the client's settings.".to_owned();
     }
-    let it = &audit.behaviour;
-    let lease = match (it.lease, it.renews, it.renewal_period) {
+    let behaviour = &audit.behaviour;
+    let lease = match (behaviour.lease, behaviour.renews, behaviour.renewal_period) {
         (None, ..) => "The lock has no lease".to_owned(),
         (Some(lease), false, _) => format!("The lease is {} and is not renewed", time(lease)),
         (Some(lease), true, None) => format!("The lease is {} and is renewed", time(lease)),
@@ -22,16 +22,21 @@ pub(super) fn sentences(audit: &Audit) -> String {
             format!("The lease is {} and is renewed every {}", time(lease), time(period))
         }
     };
-    let token = if it.has_tokens { "a" } else { "no" };
-    let mut client = Vec::from_iter(it.subscribes.then(|| "waits for a notification".to_owned()));
-    client.extend(it.retry_delay.map(|delay| format!("retries every {}", time(delay))));
-    client.extend(it.request_timeout.map(|timeout| format!("times out after {}", time(timeout))));
-    client
-        .extend(it.resends.map(|yes| if yes { "resends requests" } else { "resends no request" }.to_owned()));
-    let is_undecided =
-        audit.results.iter().any(|it| (it.check, it.status) == (Check::LossReported, Status::Inconclusive));
+    let token = if behaviour.has_tokens { "a" } else { "no" };
+    let mut client = Vec::from_iter(behaviour.subscribes.then(|| "waits for a notification".to_owned()));
+    client.extend(behaviour.retry_delay.map(|delay| format!("retries every {}", time(delay))));
+    client.extend(behaviour.request_timeout.map(|timeout| format!("times out after {}", time(timeout))));
+    client.extend(
+        behaviour
+            .resends
+            .map(|resends| if resends { "resends requests" } else { "resends no request" }.to_owned()),
+    );
+    let is_undecided = audit
+        .results
+        .iter()
+        .any(|result| (result.check, result.status) == (Check::LossReported, Status::Inconclusive));
     client.push(
-        match it.loss_detection {
+        match behaviour.loss_detection {
             LossDetection::Renewal => "detects a loss when a renewal fails",
             LossDetection::Deadline => "detects a loss by a local deadline",
             LossDetection::Server => "detects a loss by a request to the server",

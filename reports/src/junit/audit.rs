@@ -9,6 +9,7 @@ use crate::document::{Problem, TestStatus, TestSuite};
 use crate::render;
 use crate::render::terminal::steps;
 
+/// The width of the evidence in a failure's description.
 const WIDTH: usize = 120;
 
 /// Renders an audit. A case succeeds only if its check passed, and is a failure or an error only if it affects the
@@ -18,27 +19,30 @@ const WIDTH: usize = 120;
 /// Fails if serialization does.
 pub fn junit(audit: &Audit) -> Result<String, SerializeError> {
     let card = Card::new(audit);
-    let conclusion = format!("{} {}", card.conclusion.answer, card.conclusion.details());
+    let conclusion = card.conclusion.text();
     // The title has the versions, with which the class must not change.
     let class = format!("audit.{}", audit.adapter.as_deref().unwrap_or("your-client"));
     let mut suite = TestSuite { class, ..TestSuite::new(card.title()) };
     for line in card.lines() {
-        let is_decisive =
-            audit.results.iter().any(|it| it.check == line.check && it.exit() != Exit::AsExpected);
+        let is_decisive = audit
+            .results
+            .iter()
+            .any(|result| result.check == line.check && result.exit() != Exit::AsExpected);
         suite.add(line.check.name(), status(line, is_decisive));
     }
     // An exit status that no single check explains needs a case of its own.
     match audit.exit() {
         Exit::Interrupted => suite.add("runs to completion", TestStatus::error("interrupted", &conclusion)),
         Exit::AsExpected => {}
-        exit if audit.results.iter().any(|it| it.exit() == exit) => {}
+        exit if audit.results.iter().any(|result| result.exit() == exit) => {}
         _ => suite.add("tests a check for a defect", TestStatus::error("inconclusive", &conclusion)),
     }
     suite.properties = vec![("conclusion", conclusion), ("behaviour", card.behaviour.replace('\u{a0}', " "))];
-    suite.properties.extend(card.notes.iter().map(|it| ("note", it.clone())));
+    suite.properties.extend(card.notes.iter().map(|note| ("note", note.clone())));
     render::junit::render("audit", vec![suite])
 }
 
+/// `is_decisive` is `true` if the check affects the audit's exit status.
 fn status(line: &Line, is_decisive: bool) -> TestStatus {
     let mut reason = format!("{}: {}", line.outcome.label().text, line.explanation);
     reason.extend(line.known_failure.iter().map(|(label, text)| format!(" {label} {text}")));

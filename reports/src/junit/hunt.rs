@@ -15,7 +15,7 @@ use crate::render;
 pub fn junit(report: &Report) -> Result<String, SerializeError> {
     let mut suite = TestSuite::new(title(report));
     suite.properties.extend(coverage(report));
-    suite.cases.extend(report.findings.iter().map(|it| failure(it, report)));
+    suite.cases.extend(report.findings.iter().map(|finding| failure(finding, report)));
     let property = report.settings.property.phrase();
     match report.exit() {
         Exit::AsExpected => suite.add(property, TestStatus::PASSED),
@@ -28,14 +28,14 @@ pub fn junit(report: &Report) -> Result<String, SerializeError> {
 }
 
 fn failure(finding: &Finding, report: &Report) -> (String, TestStatus) {
-    let is_alike = |it: &&Finding| hunt::failure(it) == hunt::failure(finding);
-    let is_twin = report.findings.iter().find(is_alike) != Some(finding);
-    let (example, message) =
-        (&finding.counterexample, [vec![heading(finding)], details(finding)].concat().join("; "));
+    let is_alike = |other: &&Finding| hunt::failure(other) == hunt::failure(finding);
+    let is_second_of_its_name = report.findings.iter().find(is_alike) != Some(finding);
+    let example = &finding.counterexample;
+    let message = [vec![heading(finding)], details(finding)].concat().join("; ");
     let problem = Problem::new(&finding.anomaly, message, Some(example.scenario.clone()));
     let status =
         if example.error.is_some() { TestStatus::Error(problem) } else { TestStatus::Failed(problem) };
     // A CI server tracks a case by its name, and the same failure can be reported once with each nature.
-    let suffix = if is_twin { " (inherent)" } else { "" };
+    let suffix = if is_second_of_its_name { " (inherent)" } else { "" };
     (hunt::failure(finding) + suffix, status)
 }

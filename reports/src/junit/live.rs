@@ -38,8 +38,11 @@ pub fn junit(
 }
 
 fn status(scenario: &Scenario, row: &RowResult, judgement: Judgement<'_>, program: &Program) -> TestStatus {
-    let (broken, undecided): (Vec<&Failure>, _) =
-        judgement.failures.iter().filter(|it| it.row == row.row).partition(|it| it.is_broken);
+    let (broken, undecided): (Vec<&Failure>, _) = judgement
+        .failures
+        .iter()
+        .filter(|failure| failure.row == row.row)
+        .partition(|failure| failure.is_broken);
     if row.first_unexplained.is_some() {
         TestStatus::error("internal error", "no blame rule matches a finding")
     } else if !broken.is_empty() {

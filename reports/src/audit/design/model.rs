@@ -27,15 +27,18 @@ pub(super) struct Model {
     applies: fn(&Audit) -> bool,
 }
 
+/// Returns the model of a correct client.
 const fn plain(lock: &'static str) -> Model {
     failing(lock, &[])
 }
 
+/// Returns the model of a client that fails all of these checks.
 const fn failing(lock: &'static str, covers: &'static [Check]) -> Model {
     let (required, timeout) = (covers.len(), "request_timeout");
     Model { lock, setting: None, covers, required, resends: false, timeout, applies: |_| true }
 }
 
+/// Restricts a model to clients whose lock never expires.
 const fn leaseless(model: Model) -> Model {
     Model { applies: |audit| audit.behaviour.lease.is_none(), ..model }
 }
@@ -91,7 +94,7 @@ const MYSQL: &[Model] = &[
 
 /// Returns `true` if the database itself keeps the lock. Its lease, if any, is then an idle timeout.
 fn is_session_lock(audit: &Audit) -> bool {
-    let calls = |name| audit.trace.iter().any(|it| it.action.to_lowercase().contains(name));
+    let calls = |name| audit.trace.iter().any(|step| step.action.to_lowercase().contains(name));
     audit.behaviour.lease.is_none() || calls("advisory") || calls("get_lock")
 }
 
@@ -115,8 +118,10 @@ impl Model {
                 && (model.applies)(audit)
         };
         let model = *table(server).iter().find(fits).expect("the last model of a table fits every client");
-        let lock = catalogue::lock(model.lock).filter(|_| server == AuditServer::RedisCluster);
-        let placed = lock.and_then(|lock| catalogue::place(lock, "cluster"));
-        Model { lock: placed.map_or(model.lock, |it| it.name), ..model }
+        if server != AuditServer::RedisCluster {
+            return model;
+        }
+        let on_cluster = catalogue::lock(model.lock).and_then(|lock| catalogue::place(lock, "cluster"));
+        Model { lock: on_cluster.map_or(model.lock, |lock| lock.name), ..model }
     }
 }

@@ -17,6 +17,7 @@ pub(super) const COVERED: [Check; 3] = [Check::Fencing, Check::LossReported, Che
 /// The relative error up to which a measurement is taken for a round value.
 const TOLERANCE: f64 = 0.1;
 
+/// A design with the settings so far, and the comments that they need.
 pub(super) struct Draft {
     pub(super) design: Design,
     /// The values that the user has to replace.
@@ -25,6 +26,7 @@ pub(super) struct Draft {
     pub(super) differences: Vec<String>,
 }
 
+/// Gives the design of `model` each setting that the audit has measured.
 pub(super) fn apply(design: Design, model: &Model, audit: &Audit) -> Draft {
     let mut draft = Draft { design, instructions: Vec::new(), differences: Vec::new() };
     let behaviour = &audit.behaviour;
@@ -60,6 +62,7 @@ impl Draft {
         amended.map(|design| self.design = design).is_ok()
     }
 
+    /// Like `try_set`, but records a difference if the model has no use for the parameter.
     fn set(&mut self, name: &str, value: &str) -> bool {
         let is_set = self.try_set(name, value);
         if !is_set {
@@ -88,6 +91,7 @@ impl Draft {
         }
     }
 
+    /// Sets the idle timeout of a session lock, which the audit has measured as a lease.
     fn idle_timeout(&mut self, lease: Duration, behaviour: &Behaviour) {
         let name = self.design.row().lock.profile().expiry_setting.expect("a session has an idle timeout");
         self.set(name, &written(rounded(lease, behaviour.requested_lease)));
@@ -102,6 +106,8 @@ impl Draft {
         }
     }
 
+    /// Sets a number of renewals per lease if the period divides the lease, and otherwise a fixed period. The user will
+    /// replace the audit's lease, and a number scales with it.
     fn renewal(&mut self, period: Duration, lease: Duration) {
         let per_lease = lease.as_secs_f64() / period.as_secs_f64();
         let is_whole = per_lease > 1.5 && (per_lease / per_lease.round() - 1.0).abs() <= TOLERANCE;
@@ -150,6 +156,7 @@ impl Draft {
         }
     }
 
+    /// Enables tokens only if they are known to increase, or the model reproduces their disorder.
     fn tokens(&mut self, model: &Model, audit: &Audit) {
         let are_sound = status(audit, Check::TokenOrder) == Some(Status::Passed);
         let has_tokens = audit.behaviour.has_tokens;
@@ -165,6 +172,7 @@ impl Draft {
         }
     }
 
+    /// Gives the model a deadline check only if the client has a check that the audit found no fault with.
     fn loss_detection(&mut self, audit: &Audit) {
         let is_reliable = [Check::LossReported, Check::LocalDeadline]
             .iter()

@@ -28,6 +28,7 @@ pub(super) fn paragraphs(audit: &JobAudit) -> Vec<String> {
             None => " What follows a successful connection was not tested.",
         };
         text += &overridden(&refused).unwrap_or_else(|| {
+            // `/` and `@` begin the path and the abstract name of a Unix socket.
             let may_be_api = !first.is_udp && !first.address.starts_with(['/', '@']);
             format!(
                 "{} To let the connection through, add --allow-address {}.",
@@ -62,7 +63,7 @@ pub fn unwatched(reason: &str) -> String {
 
 /// Returns one sentence for each actor that has any of the contacts.
 fn sentences(contacts: &[&Contact], sentence: fn(Actor, &str) -> String) -> String {
-    let of = |actor: Actor| {
+    let sentence_of = |actor: Actor| {
         let mut own = Vec::<Contact>::new();
         for &contact in contacts.iter().filter(|contact| contact.actor == actor) {
             // A client tries each address of a host in turn.
@@ -78,5 +79,5 @@ fn sentences(contacts: &[&Contact], sentence: fn(Actor, &str) -> String) -> Stri
         let list = enumeration(&Vec::from_iter(own.iter().map(Contact::to_string)));
         (!list.is_empty()).then(|| sentence(actor, &list))
     };
-    Vec::from_iter([Actor::Job, Actor::Setup, Actor::Schema].into_iter().filter_map(of)).join(" ")
+    Vec::from_iter([Actor::Job, Actor::Setup, Actor::Schema].into_iter().filter_map(sentence_of)).join(" ")
 }

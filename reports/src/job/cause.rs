@@ -35,7 +35,8 @@ pub(super) fn advice(finding: &Finding) -> Option<String> {
     match (&finding.mistake, &finding.cycle) {
         (_, Some(Cycle { anomaly: Anomaly::DuplicateInsert, data, .. })) if finding.harm == Harm::Error => {
             Some(one_line(&format!(
-                "The server has refused the second row of {data}, so the data is safe. Catch that error, and run the check again."
+                "The server has refused the second row of {data}, so the data is safe. Catch that error, and run the \
+                 check again."
             )))
         }
         _ if finding.harm == Harm::Stuck => Some(
@@ -53,20 +54,38 @@ pub(super) fn advice(finding: &Finding) -> Option<String> {
     }
 }
 
+/// Returns the usual remedy for an anomaly in its storage.
 fn advice_on_cycle(Cycle { anomaly, data, storage, .. }: &Cycle) -> String {
     match (anomaly, storage) {
         (Anomaly::Deadlock, _) => {
-            "Lock the rows in the same order in every transaction, such as that of their IDs, and retry a transaction that the server aborts.".to_owned()
+            "Lock the rows in the same order in every transaction, such as that of their IDs, and retry a \
+             transaction that the server aborts."
+                .to_owned()
         }
-        (Anomaly::LostUpdate, Storage::Redis) => format!("Read and change the key {data} in one step: a command such as INCRBY, a Lua script, or WATCH with MULTI."),
-        (_, Storage::Redis) => format!(
-            "Check and change the key {data} in one step, such as SET with NX, LMOVE or a Lua script, and do the work only if that step succeeds."
+        (Anomaly::LostUpdate, Storage::Redis) => format!(
+            "Read and change the key {data} in one step: a command such as INCRBY, a Lua script, or WATCH with \
+             MULTI."
         ),
-        (Anomaly::LostUpdate, _) => format!("Compute {data} in the UPDATE itself, or read it with FOR UPDATE in the transaction that writes it."),
-        (Anomaly::CheckThenAct, _) => format!("Change {data} first, in an UPDATE whose WHERE clause repeats the check, and do the work only if that matches a row. \
-             A crash in between loses the work, unless both are in one transaction."),
-        (Anomaly::StaleRead, _) => format!("Hold one lock from before the read of {data} until after the write that relies on it, and take it wherever {data} is changed."),
-        (Anomaly::DuplicateInsert, _) => format!("Let a unique constraint on {data} refuse the second row, and run the check again after that error."),
-        (Anomaly::WriteSkew | Anomaly::ReadSkew, _) => format!("Read {data} and make the writes in one SERIALIZABLE transaction, and retry it if it fails."),
+        (_, Storage::Redis) => format!(
+            "Check and change the key {data} in one step, such as SET with NX, LMOVE or a Lua script, and do the \
+             work only if that step succeeds."
+        ),
+        (Anomaly::LostUpdate, _) => format!(
+            "Compute {data} in the UPDATE itself, or read it with FOR UPDATE in the transaction that writes it."
+        ),
+        (Anomaly::CheckThenAct, _) => format!(
+            "Change {data} first, in an UPDATE whose WHERE clause repeats the check, and do the work only if that \
+             matches a row. A crash in between loses the work, unless both are in one transaction."
+        ),
+        (Anomaly::StaleRead, _) => format!(
+            "Hold one lock from before the read of {data} until after the write that relies on it, and take it \
+             wherever {data} is changed."
+        ),
+        (Anomaly::DuplicateInsert, _) => format!(
+            "Let a unique constraint on {data} refuse the second row, and run the check again after that error."
+        ),
+        (Anomaly::WriteSkew | Anomaly::ReadSkew, _) => format!(
+            "Read {data} and make the writes in one SERIALIZABLE transaction, and retry it if it fails."
+        ),
     }
 }

@@ -16,11 +16,13 @@ use crate::signal::{Label, Signal};
 /// The width at which SQL is broken.
 const SQL_WIDTH: usize = 72;
 
+/// Returns the finding of the deciding condition if that failed, even if the failure is allowed or only a caution.
 fn failure(audit: &JobAudit) -> Option<&Finding> {
     decisive(audit).filter(|result| result.status == Status::Failed)?.finding.as_ref()
 }
 
-/// Returns the fixes from the best. Advice is added if none works, if the job's own locking has a mistake, or after an error.
+/// Returns the fixes from the best. Untested advice is added if none works, if the job's own locking has a mistake,
+/// or if the failure is an error.
 pub(super) fn listed(audit: &JobAudit) -> Vec<Fix> {
     let mut fixes = audit.fixes.clone();
     // A fix without SQL that is conditional rests on the user's API, and is no substitute for advice.
@@ -29,7 +31,7 @@ pub(super) fn listed(audit: &JobAudit) -> Vec<Fix> {
     });
     let needs_advice = |finding: &&Finding| match finding.mistake {
         None | Some(Mistake::NoLock | Mistake::NoFence(_)) => !is_solved || finding.harm == Harm::Error,
-        // The search tries this very advice.
+        // The search for fixes tries this very advice, so listing it would repeat a tested fix.
         Some(Mistake::ReleaseBeforeCommit(_) | Mistake::WriteAfterRelease(_) | Mistake::NoIdempotencyKey) => {
             fixes.is_empty()
         }
@@ -69,16 +71,13 @@ pub(super) fn hidden_count(audit: &JobAudit) -> usize {
 /// Returns the best fixes, or with `is_verbose` all of them and a recipe.
 pub(super) fn blocks(audit: &JobAudit, is_verbose: bool) -> Vec<Block> {
     let fixes = if is_verbose { listed(audit) } else { best(audit) };
-    let fixes = Vec::from_iter(fixes.iter().map(described)).join(&[Block::Gap][..usize::from(is_verbose)]);
+    let separator: &[Block] = if is_verbose { &[Block::Gap] } else { &[] };
+    let fixes = Vec::from_iter(fixes.iter().map(described)).join(separator);
     let mut blocks = Vec::from_iter((!fixes.is_empty()).then(|| Block::section("Fixes", fixes)));
-    let recipe = failure(audit).filter(|_| is_verbose).and_then(recipe);
-    blocks.extend(recipe.map(|recipe| {
-        Block::details(
-            format!("{}: a general recipe, untested on this job", recipe.title),
-            "",
-            recipe.document(),
-        )
-    }));
+    if is_verbose && let Some(recipe) = failure(audit).and_then(recipe) {
+        let title = format!("{}: a general recipe, untested on this job", recipe.title);
+        blocks.push(Block::details(title, "", recipe.document()));
+    }
     blocks
 }
 
@@ -99,15 +98,16 @@ pub(super) fn summary(fix: &Fix) -> String {
 
 fn described(Fix { change, sql, consequence, status, evidence, .. }: &Fix) -> Vec<Block> {
     let consequence = if *status == FixStatus::Fails { "" } else { consequence };
-    let code = (!sql.is_empty()).then(|| {
-        Block::code("sql", Vec::from_iter(sql.iter().map(|statement| laid_out(statement))).join("\n"))
-    });
-    let remarks = Some(one_line(&format!("{evidence} {consequence}"))).filter(|text| !text.is_empty());
-    [Block::led(label(*status), one_line(change))]
-        .into_iter()
-        .chain(code)
-        .chain(remarks.map(Block::text))
-        .collect()
+    let mut blocks = vec![Block::led(label(*status), one_line(change))];
+    if !sql.is_empty() {
+        let statements = Vec::from_iter(sql.iter().map(|statement| laid_out(statement)));
+        blocks.push(Block::code("sql", statements.join("\n")));
+    }
+    let remarks = one_line(&format!("{evidence} {consequence}"));
+    if !remarks.is_empty() {
+        blocks.push(Block::text(remarks));
+    }
+    blocks
 }
 
 /// Indents a statement, and breaks it between words that are not in quotes.

@@ -1,7 +1,7 @@
-//! A job's audit as JSON. `docs/schemas/job-audit.schema.json` describes the fields, which are added, never renamed or reused.
+//! A job's audit as JSON.
+//!
+//! `docs/schemas/job-audit.schema.json` describes the fields, which are added, never renamed or reused.
 
-use super::cause::anomaly_names;
-use super::fixes::{self, recipe};
 use fencepost_scenarios::internal::JobWording;
 use fencepost_scenarios::internal::job::{
     Access, Actor, ConditionResult, Contact, Cycle, Difference, Event, Finding, Fix, FixStatus, Harm,
@@ -9,14 +9,18 @@ use fencepost_scenarios::internal::job::{
 };
 use serde_json::{Value, json};
 
-use super::wording::{self, Conclusion};
-use super::{JobCard, actor};
+use super::JobCard;
+use super::cause::anomaly_names;
+use super::conclusion::Conclusion;
+use super::fixes::{self, recipe};
+use super::sections::actor;
+use super::wording;
 
 impl JobCard<'_> {
     /// Renders JSON.
     pub fn json(&self) -> String {
         let audit = self.audit;
-        let obstacle = |it: &Obstacle| json!({ "problem": it.problem, "advice": it.advice, "differences": differences(&it.differences), "output": it.output });
+        let (requests, requests_sampled) = audit.requests;
         let document = json!({
             "schema": "fencepost.job-audit/1",
             "version": env!("CARGO_PKG_VERSION"),
@@ -28,11 +32,11 @@ impl JobCard<'_> {
             "job": audit.job.command,
             "servers": audit.servers,
             "not_tested": audit.obstacle.as_ref().map(obstacle),
-            "checks": Value::from_iter(audit.results.iter().map(|it| self.check(it))),
+            "checks": Value::from_iter(audit.results.iter().map(|result| self.check(result))),
             "fixes": Value::from_iter(fixes::listed(audit).iter().map(fix)),
             "trace": steps(&audit.trace),
-            "requests": audit.requests.0,
-            "requests_sampled": audit.requests.1,
+            "requests": requests,
+            "requests_sampled": requests_sampled,
             "compared": audit.compared,
             "not_compared": audit.excluded,
             "masked": audit.masked,
@@ -45,38 +49,49 @@ impl JobCard<'_> {
 
     fn check(&self, result: &ConditionResult) -> Value {
         let (job, condition) = (&self.audit.job, result.condition);
-        let finding = |it: &Finding| {
-            json!({
-                "schedule": it.schedule.to_string(),
-                "rerun": self.rerun(it),
-                "harm": match it.harm {
-                    Harm::Doubled => "doubled",
-                    Harm::Lost => "lost",
-                    Harm::Different => "different",
-                    Harm::Unrefused => "unrefused",
-                    Harm::Stuck => "stuck",
-                    Harm::FailedCheck => "failed-check",
-                    Harm::Error => "error",
-                },
-                "message": it.message,
-                "cycle": it.cycle.as_ref().map(cycle),
-                "mistake": it.mistake.as_ref().map(|mistake| JobWording::of(mistake).name),
-                "recipe": recipe(it).map(|it| it.title),
-                "skips_time": it.skips_time,
-                "differences": differences(&it.differences),
-                "evidence": steps(&it.events),
-            })
-        };
+        let is_caution = condition.is_caution() && !job.required.contains(&condition);
         json!({
             "name": condition.name(),
-            "severity": if condition.is_caution() && !job.required.contains(&condition) { "caution" } else { "safety" },
+            "severity": if is_caution { "caution" } else { "safety" },
             "status": self.outcome(result).status_name(),
             "allowed": job.allowed.contains(&condition),
             "explanation": wording::summary(result),
             "schedules": result.schedules,
-            "finding": result.finding.as_ref().map(finding),
+            "finding": result.finding.as_ref().map(|finding| self.finding(finding)),
         })
     }
+
+    fn finding(&self, finding: &Finding) -> Value {
+        json!({
+            "schedule": finding.schedule.to_string(),
+            "rerun": self.rerun(finding),
+            "harm": match finding.harm {
+                Harm::Doubled => "doubled",
+                Harm::Lost => "lost",
+                Harm::Different => "different",
+                Harm::Unrefused => "unrefused",
+                Harm::Stuck => "stuck",
+                Harm::FailedCheck => "failed-check",
+                Harm::Error => "error",
+            },
+            "message": finding.message,
+            "cycle": finding.cycle.as_ref().map(cycle),
+            "mistake": finding.mistake.as_ref().map(|mistake| JobWording::of(mistake).name),
+            "recipe": recipe(finding).map(|recipe| recipe.title),
+            "skips_time": finding.skips_time,
+            "differences": differences(&finding.differences),
+            "evidence": steps(&finding.events),
+        })
+    }
+}
+
+fn obstacle(obstacle: &Obstacle) -> Value {
+    json!({
+        "problem": obstacle.problem,
+        "advice": obstacle.advice,
+        "differences": differences(&obstacle.differences),
+        "output": obstacle.output,
+    })
 }
 
 fn cycle(cycle: &Cycle) -> Value {
@@ -89,8 +104,8 @@ fn fix(fix: &Fix) -> Value {
         "status": match fix.status {
             FixStatus::Works => "works",
             FixStatus::Partial => "partial",
-            // The released values are all that a reader may expect.
-        FixStatus::Conditional | FixStatus::Untested => "untested",
+            // A reader may expect only the released values, so `conditional` is a field of its own.
+            FixStatus::Conditional | FixStatus::Untested => "untested",
             FixStatus::Fails => "fails",
         },
         "conditional": fix.status == FixStatus::Conditional,
@@ -118,15 +133,15 @@ fn contact(contact: &Contact) -> Value {
 }
 
 fn differences(differences: &[Difference]) -> Value {
-    let difference = |it: &Difference| {
+    let difference = |difference: &Difference| {
         json!({
-            "storage": it.storage.name(),
-            "place": it.place,
-            "name": it.name,
-            "row": it.row,
-            "is_count": it.is_count,
-            "actual": it.actual,
-            "expected": it.expected,
+            "storage": difference.storage.name(),
+            "place": difference.place,
+            "name": difference.name,
+            "row": difference.row,
+            "is_count": difference.is_count,
+            "actual": difference.actual,
+            "expected": difference.expected,
         })
     };
     differences.iter().map(difference).collect()
@@ -137,7 +152,8 @@ fn location(Location { file, line, function, source, .. }: &Location) -> Value {
 }
 
 fn steps(events: &[Event]) -> Value {
-    let stale_value = |StaleValue { name, actual, serial }: &StaleValue| json!({ "name": name, "actual": actual, "serial": serial });
+    let stale_value =
+        |stale: &StaleValue| json!({ "name": stale.name, "actual": stale.actual, "serial": stale.serial });
     let step = |event: &Event| {
         json!({
             "time_ns": event.time.as_nanos() as u64,

@@ -11,7 +11,7 @@ use fencepost_logs::internal::pattern;
 use fencepost_scenarios::internal::job::{Event, EventKind, Location, StaleValue};
 use fencepost_scenarios::internal::shorten;
 
-use super::actor;
+use super::sections::actor;
 use crate::audit::one_line;
 
 /// The width of the actor and the number before each step.
@@ -51,14 +51,33 @@ fn joined(first: String, gap: &str, second: String, width: usize) -> Vec<String>
 
 /// Returns the lines of one step, without what the `earlier` ones have already shown.
 fn lines_of(event: &Event, earlier: &[&Event], width: usize) -> Vec<String> {
-    let is_quoted = earlier.iter().any(|other| other.location == event.location);
+    let is_source_shown = earlier.iter().any(|other| other.location == event.location);
     let twin = earlier.iter().find(|other| (&other.action, &other.result) == (&event.action, &event.result));
-    if let Some(step) =
-        twin.and_then(|twin| twin.cycle_step).filter(|_| is_quoted && event.stale_values.is_empty())
+    if let Some(step) = twin.and_then(|twin| twin.cycle_step)
+        && is_source_shown
+        && event.stale_values.is_empty()
     {
         return vec![format!("the same request as [{step}], with the same result")];
     }
-    let outcome = match event.kind {
+    let outcome = outcome(event);
+    // A lock is only context, and gets one line.
+    if matches!(event.kind, EventKind::Acquire | EventKind::Release) && event.cycle_step.is_none() {
+        let action = shorten(&one_line(&event.action), width.saturating_sub(length(&outcome) + 1));
+        return vec![format!("{action} {outcome}")];
+    }
+    let request = request_lines(&event.action, outcome, width);
+    let Some(location) = &event.location else { return request };
+    // The file and line number are followed by the source code, or by the request if that code was shown before.
+    let (beside, below) = match &request[..] {
+        [first, rest @ ..] if is_source_shown => (first.clone(), rest),
+        all => (one_line(&location.source), all),
+    };
+    [&joined(place_of(location), "   ", beside, width)[..], below].concat()
+}
+
+/// Returns the text that follows a request, or nothing if its response adds no information.
+fn outcome(event: &Event) -> String {
+    match event.kind {
         EventKind::Acquire => "(takes the lock)".to_owned(),
         EventKind::Release => "(releases the lock)".to_owned(),
         _ if !event.stale_values.is_empty() => {
@@ -73,42 +92,29 @@ fn lines_of(event: &Event, earlier: &[&Event], width: usize) -> Vec<String> {
             String::new()
         }
         _ => format!("→ {}", one_line(&event.result)),
-    };
-    // A lock is only context, and gets one line.
-    if matches!(event.kind, EventKind::Acquire | EventKind::Release) && event.cycle_step.is_none() {
-        let action = shorten(&one_line(&event.action), width.saturating_sub(length(&outcome) + 1));
-        return vec![format!("{action} {outcome}")];
     }
+}
+
+/// Wraps a request to about two lines, and appends its outcome.
+fn request_lines(action: &str, outcome: String, width: usize) -> Vec<String> {
     // Two lines hold less than twice the width, because they break between words.
-    let action = abridged(&event.action, width, 2 * width - width / 4);
-    let mut request = Vec::from_iter(
-        textwrap::wrap(
-            &action,
-            textwrap::Options::new(width)
-                .subsequent_indent("  ")
-                .word_splitter(textwrap::WordSplitter::NoHyphenation),
-        )
-        .into_iter()
-        .map(String::from),
-    );
-    let last = request.pop().unwrap_or_default();
-    match length(&outcome) > width {
-        true => request
-            .extend([last].into_iter().chain(textwrap::wrap(&outcome, width).into_iter().map(String::from))),
-        false => request.extend(joined(last, " ", outcome, width)),
+    let action = abridged(action, width, 2 * width - width / 4);
+    let options = textwrap::Options::new(width)
+        .subsequent_indent("  ")
+        .word_splitter(textwrap::WordSplitter::NoHyphenation);
+    let mut lines = Vec::from_iter(textwrap::wrap(&action, options).into_iter().map(String::from));
+    let last = lines.pop().unwrap_or_default();
+    if length(&outcome) > width {
+        lines.push(last);
+        lines.extend(textwrap::wrap(&outcome, width).into_iter().map(String::from));
+    } else {
+        lines.extend(joined(last, " ", outcome, width));
     }
-    let (place, rest) = match (&event.location, &request[..]) {
-        (None, _) => return request,
-        (Some(location), [first, rest @ ..]) if is_quoted => {
-            (joined(place_of(location), "   ", first.clone(), width), rest)
-        }
-        (Some(location), all) => (joined(place_of(location), "   ", one_line(&location.source), width), all),
-    };
-    [&place[..], rest].concat()
+    lines
 }
 
 /// Returns a text such as `shop/stock.py:41 in reserve`.
-pub(super) fn place_of(location: &Location) -> String {
+fn place_of(location: &Location) -> String {
     // Runtimes call the top level of a file `<module>` or `<main>`.
     let has_name = !location.function.is_empty() && !location.function.starts_with(['<', '{']);
     one_line(&if has_name { format!("{location} in {}", location.function) } else { location.to_string() })
@@ -130,17 +136,20 @@ pub(super) fn stale_values(event: &Event) -> String {
 /// `limit` it loses its middle, because the rows that it selects are named at the end.
 fn abridged(request: &str, width: usize, limit: usize) -> String {
     let mut text = one_line(request);
-    for (part, rest) in [
+    for (pattern, replacement) in [
+        // The first alternative keeps string literals as they are.
         (pattern!(r#"('[^']*')|(?:["`]\w+["`]\.)?["`](\w+)["`]"#), "$1$2"),
         (pattern!(r"^SELECT [^()]*? FROM "), "SELECT … FROM "),
         (pattern!(r"^(INSERT INTO \S+) ?\([^()]*\)"), "$1 (…)"),
     ] {
         if length(&text) > width {
-            text = part.replace_all(&text, rest).into_owned();
+            text = pattern.replace_all(&text, replacement).into_owned();
         }
     }
     match text.char_indices().nth_back(limit / 2) {
-        Some((end, _)) if length(&text) > limit => shorten(&text, limit - limit / 2 - 1) + &text[end..],
+        Some((tail_start, _)) if length(&text) > limit => {
+            shorten(&text, limit - limit / 2 - 1) + &text[tail_start..]
+        }
         _ => text,
     }
 }

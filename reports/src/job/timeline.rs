@@ -1,21 +1,24 @@
-//! Draws a run with one column for each instance. Time runs downwards, and a bar shows who believes to hold the lock.
+//! Draws a run of a job as an SVG, with one column for each instance.
+//!
+//! Time runs downwards, one row per event. A bar shows when an instance believes that it holds the lock.
 
 use std::fmt::Write;
 
 use fencepost_scenarios::internal::job::{Event, EventKind};
 use fencepost_scenarios::internal::shorten;
 
-use super::actor;
+use super::sections::{action, actor};
 use crate::audit::one_line;
 use crate::page::picture::escaped;
 
+/// The height of a row. All sizes are in pixels.
 const ROW: usize = 22;
 const WIDTH: usize = 1_140;
 /// The width of a character of the labels.
 const CHARACTER: usize = 7;
 
 pub(super) fn draw(events: &[Event]) -> String {
-    let lanes = events.iter().map(|it| it.instance + 1).max().unwrap_or(1).max(2);
+    let lanes = events.iter().map(|event| event.instance + 1).max().unwrap_or(1).max(2);
     let (column, height) = (WIDTH / lanes, (events.len() + 2) * ROW);
     let (x, y) = (|instance: usize| instance * column + 14, |row: usize| (row + 2) * ROW - 6);
     let mut svg = format!(
@@ -24,19 +27,21 @@ pub(super) fn draw(events: &[Event]) -> String {
          aria-label=\"The steps of each instance, as in the table below\">\n"
     );
     for instance in 0..lanes {
-        let (x, own) = (x(instance), || events.iter().enumerate().filter(|it| it.1.instance == instance));
-        let name = own().map(|it| actor(it.1)).find(|it| !it.is_empty()).unwrap_or_default();
+        let x = x(instance);
+        let own = || events.iter().enumerate().filter(|(_, event)| event.instance == instance);
+        let name = own().map(|(_, event)| actor(event)).find(|name| !name.is_empty()).unwrap_or_default();
         let _ = write!(svg, "<text class=\"name\" x=\"{x}\" y=\"14\">{name}</text>");
         let _ = writeln!(svg, "<line x1=\"{x}\" x2=\"{x}\" y1=\"20\" y2=\"{height}\"/>");
-        let mut hold = None;
+        // The first row and the CSS class of the bar in progress. It is drawn when the instance's state changes.
+        let mut open_bar = None;
         for (row, event) in own() {
             let next = match event.kind {
                 EventKind::Acquire => Some("held"),
-                EventKind::Loss => hold.map(|_| "stale"),
+                EventKind::Loss => open_bar.map(|_| "stale"),
                 EventKind::Release | EventKind::Exit => None,
                 _ => continue,
             };
-            if let Some((from, class)) = std::mem::replace(&mut hold, next.map(|it| (row, it))) {
+            if let Some((from, class)) = std::mem::replace(&mut open_bar, next.map(|class| (row, class))) {
                 let (left, top, length) = (x - 7, y(from), (row - from) * ROW);
                 let _ = writeln!(
                     svg,
@@ -53,7 +58,7 @@ pub(super) fn draw(events: &[Event]) -> String {
         };
         let mark = if event.cycle_step.is_some() { " cycle" } else { "" };
         let (x, y, room) = (x(event.instance), y(row), (column - 40) / CHARACTER);
-        let (action, result) = (super::action(event), one_line(&event.result));
+        let (action, result) = (action(event), one_line(&event.result));
         let result = if result.is_empty() { result } else { format!(" → {}", shorten(&result, room / 3)) };
         let label = escaped(&(shorten(&action, room - result.chars().count()) + &result));
         let _ = writeln!(

@@ -53,7 +53,8 @@ pub struct Prompt {
 }
 
 impl IncidentReport<'_> {
-    /// Renders the report for a terminal: the next question, or else the first causes. `is_verbose` describes all that fit.
+    /// Renders the report for a terminal: the next question, or else the first causes. `is_verbose` describes all
+    /// that fit.
     pub fn text(&self, width: usize, colour: bool, is_verbose: bool) -> String {
         let observation = Observation::of(self);
         let mut blocks = vec![Block::Title(self.title())];
@@ -118,6 +119,7 @@ impl IncidentReport<'_> {
         table::describe(&self.diagnosis.design, self.diagnosis.lease_ns as i64)
     }
 
+    /// Returns the lead, which counts the causes that fit, and the sentence after it, which can be empty.
     fn conclusion(&self, observation: &Observation<'_>) -> (Label, String) {
         let causes = observation.shortlist().causes();
         let count = counted(causes.len() as u64, "known cause");
@@ -140,6 +142,8 @@ impl IncidentReport<'_> {
         (Label::new(lead, if is_reproduced { Signal::Fail } else { Signal::Unknown }), text)
     }
 
+    /// Returns the way to free the lock, the next question and the causes. While a question is open, the short report
+    /// mostly just names the causes.
     fn body(&self, observation: &Observation<'_>, is_verbose: bool) -> Vec<Block> {
         let (diagnosis, shortlist) = (self.diagnosis, observation.shortlist());
         let (causes, question) = (shortlist.causes(), observation.question);
@@ -212,7 +216,7 @@ impl IncidentReport<'_> {
         blocks
     }
 
-    /// Names the first of the causes that are not described.
+    /// Names the first of the causes that are not described. `are_all` is `true` if none was described.
     fn name_others(&self, others: &[Suspect], are_all: bool) -> Option<Block> {
         let title = |suspect| CauseText { suspect, diagnosis: self.diagnosis }.title();
         let mut titles: Vec<String> = others.iter().take(NAMED_MAX).map(title).collect();
@@ -239,7 +243,7 @@ fn clause(incident: &Incident) -> String {
     format!("{symptom}{}{deployment}", timing.unwrap_or_default())
 }
 
-/// Formats a measured time.
+/// Formats a measured time: in milliseconds if it is under a second, and otherwise to a tenth of its unit.
 fn time(ns: u64) -> String {
     if ns < 950_000_000 { crate::story::wording::span(ns) } else { unbroken(&long_time(ns)) }
 }

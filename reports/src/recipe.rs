@@ -107,7 +107,7 @@ impl Recipe {
     /// Returns the recipe without its title.
     pub(crate) fn document(&self) -> Vec<Block> {
         let item = |step: &Step| {
-            let code = step.code.map(|it| Block::code(it.language, it.text));
+            let code = step.code.map(|code| Block::code(code.language, code.text));
             [Block::text(&step.text)].into_iter().chain(code).collect()
         };
         let steps = Block::List { is_numbered: true, items: self.steps.iter().map(item).collect() };

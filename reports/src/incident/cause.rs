@@ -1,4 +1,7 @@
-//! One cause of an incident: the words of its entry in the catalogue, and what its runs add to them.
+//! Words one possible cause of an incident: how it leads to the symptom, how to confirm it, and how to fix it.
+//!
+//! The sentences come from the cause's entry in the catalogue of failures. Its simulated runs, if any reproduced the
+//! symptom, add the timing and the changes that helped.
 
 use fencepost_models::workload::Pace;
 use fencepost_scenarios::internal::incident::{
@@ -34,7 +37,8 @@ impl CauseText<'_> {
         self.section(number, self.advice(1))
     }
 
-    /// Also states its runs, and the reason for its position: the answers that `support` it, and its public reports.
+    /// Describes the cause as `in_brief` does, and adds its runs and the reason for its position: the answers that
+    /// `support` it, and its public reports.
     pub fn in_detail(&self, number: usize, support: &[Answer]) -> Block {
         let names: Vec<&str> = support.iter().map(|answer| answer.name()).collect();
         let answers =
@@ -85,28 +89,36 @@ impl CauseText<'_> {
     pub fn explanation(&self) -> String {
         let mut sentences = vec![self.filled(self.wording().explanation)];
         if let Some(run) = self.suspect.run() {
-            sentences.extend(self.suspect.is_design().then(|| self.design_flaw(run)).into_iter().flatten());
-            sentences.extend(run.is_mid_operation.then(|| {
-                "The client must stop in the middle of an acquire, a renewal or a release.".to_owned()
-            }));
+            if self.suspect.is_design() {
+                sentences.extend(self.design_flaw(run));
+            }
+            if run.is_mid_operation {
+                sentences.push(
+                    "The client must stop in the middle of an acquire, a renewal or a release.".to_owned(),
+                );
+            }
             sentences.extend(self.longer_job(run));
-            sentences.extend(self.is_outage().then(|| self.outage(run)));
+            if self.is_outage() {
+                sentences.push(self.outage(run));
+            }
         }
         sentences.join(" ")
     }
 
     /// States the correction of the cause, and the changes that helped in spite of it.
     pub fn fix(&self) -> String {
-        let own = self.filled(self.wording().fix);
-        let Some(run) = self.suspect.run() else { return own };
+        let correction = self.filled(self.wording().fix);
+        let Some(run) = self.suspect.run() else { return correction };
         let removal = self.suspect.failure.removal;
         let mut sentences = match removal {
             // The control has this cause's load, which need not provoke the design's own failure.
             Removal::Controlled if self.diagnosis.reproduced().any(|(other, _)| other.is_design()) => {
-                vec![format!("{own} That removes only this cause, and your design also fails as it is.")]
+                vec![format!(
+                    "{correction} That removes only this cause, and your design also fails as it is."
+                )]
             }
-            Removal::Controlled => vec![format!("{own} With that, it did not recur.")],
-            Removal::ByChange => vec![own],
+            Removal::Controlled => vec![format!("{correction} With that, it did not recur.")],
+            Removal::ByChange => vec![correction],
             Removal::None => self.untested_correction(run).into_iter().collect(),
         };
         let fixes = &run.fixes[..run.fixes.len().min(FIXES_MAX - sentences.len())];
@@ -120,6 +132,7 @@ impl CauseText<'_> {
             let instruction = if is_alternative { format!("Or {actions}") } else { capitalised(&actions) };
             sentences.push(format!("{instruction}. {}", self.effect(effect, run)));
         }
+        // A setting that shortens an outage can have a price, which is stated once.
         let settings = fixes.iter().flat_map(|fix| fix.change.parts()).filter(|_| self.is_outage());
         for change in settings {
             let Change::Set(name, _) = change else { continue };
@@ -149,7 +162,7 @@ impl CauseText<'_> {
             .expect("a diagnosis tries only failures that have words")
     }
 
-    /// Returns the words of the failure by which the design fails as it is, if that is this cause and has any.
+    /// If this cause is the design as it is, returns the catalogue's words for the mechanism by which that fails.
     fn mechanism_wording(&self) -> Option<Wording> {
         self.suspect.mechanism().filter(|_| self.suspect.is_design())?.wording(&self.context())
     }
@@ -158,7 +171,7 @@ impl CauseText<'_> {
         self.diagnosis.incident.symptom.is_outage()
     }
 
-    /// Fills in the placeholders of a catalogue's text.
+    /// Fills in the placeholders of a catalogue's text. A lease of 0 means that the lock has none.
     fn filled(&self, text: &str) -> String {
         let Diagnosis { design, lease_ns, .. } = self.diagnosis;
         let lease = match lease_ns {
@@ -183,6 +196,7 @@ impl CauseText<'_> {
     /// Returns the sentences on why the design fails as it is.
     fn design_flaw(&self, run: &Reproduction) -> Vec<String> {
         let longest_job_ns = run.scenario.parameters_of(run.row.lock).work().high.unsigned_abs();
+        // An outage shorter than two of the longest jobs is put down to waiting for a job.
         let is_busy = self.is_outage() && run.sighting.to_ns.is_some_and(|ns| ns / 2 < longest_job_ns);
         let mechanism = match (self.mechanism_wording().filter(|_| self.is_outage()), run.mechanism) {
             (_, Some(Cause::ShortTimeout(name))) => Some(format!("A round trip takes longer than {name}.")),
@@ -193,6 +207,7 @@ impl CauseText<'_> {
             (None, None) => None,
         };
         let busy = is_busy.then(|| "The others wait while one of your jobs runs.".to_owned());
+        // The lease alone does not explain a second holder that came before it could expire.
         let is_freed =
             matches!(run.mechanism, Some(Cause::NotRenewed { .. })) && self.context().is_within_lease();
         let chain = is_freed
@@ -220,6 +235,7 @@ impl CauseText<'_> {
         }
     }
 
+    /// Words a tested change as an instruction, with a warning if its value suits only the simulated runs.
     fn action(&self, change: &Change) -> String {
         let mechanism = self.suspect.run().and_then(|run| run.mechanism);
         let action = changes::action(self.diagnosis.design.row().lock, change);
@@ -237,6 +253,7 @@ impl CauseText<'_> {
         }
     }
 
+    /// States what a change achieved in the runs.
     fn effect(&self, effect: Effect, run: &Reproduction) -> String {
         let Diagnosis { design, incident, .. } = self.diagnosis;
         // No lock keeps clients from running a job one after the other, so something else has done that in these runs.
@@ -256,7 +273,7 @@ impl CauseText<'_> {
 
     /// Says what is left if no change has helped.
     fn last_resort(&self, run: &Reproduction) -> String {
-        // These only say that the wait ends.
+        // These two only say that the wait ends, so they suggest no cure.
         let mechanism =
             run.mechanism.filter(|cause| !matches!(cause, Cause::AwaitedExpiry | Cause::Unavailable));
         let advice = match mechanism.and_then(|cause| cure(cause, "grant")) {

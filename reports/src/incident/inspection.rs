@@ -1,8 +1,9 @@
 //! Commands that show the state of a lock on the user's own servers, and that free it. Fencepost never runs one.
 //!
-//! The first kind only reads. Each prints the state at one moment, so the user runs it twice, more than one renewal interval
-//! apart. The second kind names the holder, so that it does nothing once the lock has passed to another. MySQL's `KILL` takes
-//! no condition, so its legend says to look again just before. None has connection options, which only the user knows.
+//! The commands of an [`Inspection`] only read. Each prints the state at one moment, so the user runs it twice, more
+//! than one renewal interval apart. A [`Recovery`] names the holder, so that it does nothing once the lock has passed
+//! to another. MySQL's `KILL` takes no condition, so its legend says to look again just before. No command has
+//! connection options, which only the user knows.
 
 mod sql;
 
@@ -36,6 +37,7 @@ pub(super) struct Recovery {
     pub legend: &'static str,
 }
 
+/// Every state in which the lock has an owner.
 const HELD: &[LockState] = &[Expiring, Renewed, Permanent];
 
 impl Recovery {

@@ -1,4 +1,6 @@
-//! A diagnosis as JSON. `docs/schemas/diagnosis.schema.json` describes the fields, which are added, never renamed or reused.
+//! A diagnosis as JSON.
+//!
+//! `docs/schemas/diagnosis.schema.json` describes the fields, which are added, never renamed or reused.
 
 use fencepost_scenarios::internal::incident::{
     Answer, Effect, Fix, Misfit, Question, Reproduction, Status, Suspect,

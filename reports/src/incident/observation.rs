@@ -1,4 +1,5 @@
-//! What a team can see and do in its own store: the answers as that store shows them, and the way to free its lock.
+//! The questions of a diagnosis in terms of the user's own store: the commands that answer them, the output that each
+//! answer corresponds to, and the way to free the lock.
 
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::internal::incident::{
@@ -47,13 +48,12 @@ impl<'a> Observation<'a> {
 
     /// Returns the answers to a question, each with what the team sees in its store.
     pub fn choices(&self, question: Question) -> Vec<(Answer, &'static str)> {
-        match self.inspection.as_ref().filter(|_| question == Question::Lock) {
-            Some(inspection) => inspection
-                .readings
-                .iter()
-                .map(|(states, output)| (Answer::Lock(states[0]), *output))
-                .collect(),
-            None => {
+        match (question, &self.inspection) {
+            // States that look alike are one choice, which the first of them stands for.
+            (Question::Lock, Some(Inspection { readings, .. })) => {
+                readings.iter().map(|(states, output)| (Answer::Lock(states[0]), *output)).collect()
+            }
+            _ => {
                 let answers = question.answers(self.diagnosis.incident.symptom);
                 answers.into_iter().map(|answer| (answer, answer.meaning())).collect()
             }
@@ -69,7 +69,8 @@ impl<'a> Observation<'a> {
             )])],
             (Question::Lock, Some(inspection)) => {
                 let Diagnosis { design, lease_ns, .. } = self.diagnosis;
-                // Every library renews within two thirds of its lease. If none is expected, a minute shows that the expiry falls.
+                // Every library renews within two thirds of its lease. If no renewal is expected, a minute is enough
+                // to show that the remaining time falls.
                 let interval_ns = (lease_ns / 3 * 2).next_multiple_of(SECOND_NS);
                 let interval_ns = if design.renews() { interval_ns } else { interval_ns.min(60 * SECOND_NS) };
                 let apart = if interval_ns > 0 {
@@ -92,13 +93,17 @@ impl<'a> Observation<'a> {
     /// Says how to free the lock, if the team's answers show that it is still held.
     pub fn recovery(&self) -> Option<Block> {
         const TITLE: &str = "To free the lock";
+        if self.diagnosis.incident.has_recovered {
+            return None;
+        }
+        // A stuck lock is probably held, but a user who has still to look needs the question first.
+        let is_presumed_held = self.replies.to(Question::Owner).is_some()
+            || self.diagnosis.incident.symptom == Symptom::Stuck && self.question.is_none();
+        // `None` stands for a lock that is held in an unknown state.
         let state = match self.replies.to(Question::Lock) {
-            _ if self.diagnosis.incident.has_recovered => return None,
             Some(Answer::Lock(LockState::Free)) => return None,
             Some(Answer::Lock(state)) => Some(state),
-            // A stuck lock is probably held, but a user who has still to look needs the question first.
-            _ if self.replies.to(Question::Owner).is_some() => None,
-            _ if self.diagnosis.incident.symptom == Symptom::Stuck && self.question.is_none() => None,
+            _ if is_presumed_held => None,
             _ => return None,
         };
         if self.replies.to(Question::Owner) == Some(Answer::OwnerBusy) {
@@ -106,6 +111,7 @@ impl<'a> Observation<'a> {
                            finish, or stop its process if it hangs.";
             return Some(Block::Section(Section::new(TITLE, vec![Block::text(warning)])));
         }
+        // The answer shows a renewal only if the store's commands distinguish that state from all others.
         let is_renewed = self.alike.contains(&&[LockState::Renewed][..]) && state == Some(LockState::Renewed);
         let renewal = "Something still renews this lock. If its job has ended or hangs, stop that process, and the lock expires \
                        by itself.";

@@ -13,18 +13,21 @@ use crate::document::Block;
 use crate::review::{caveats, exact};
 use crate::story::wording::capitalised;
 
-/// States which causes of the team's answers its lease excludes, and by which bound.
+/// States which causes fit the team's answers but are excluded by its lease, and by which bound.
 pub(super) fn ruled_out(shortlist: &Shortlist<'_>) -> Vec<String> {
     let Shortlist { diagnosis, replies, .. } = *shortlist;
     let (mut titles, mut bounds, mut too_long) = (Vec::new(), Vec::new(), Vec::new());
     for suspect in diagnosis.suspects.iter().filter(|suspect| shortlist.is_contradicted(suspect)) {
+        if !replies.answers.iter().all(|answer| shortlist.allows(suspect, *answer)) {
+            continue;
+        }
         let title = CauseText { suspect, diagnosis }.title();
         match suspect.status {
-            _ if !replies.answers.iter().all(|answer| shortlist.allows(suspect, *answer)) => {}
             Status::RuledOut(bound) => {
                 titles.push(title);
                 bounds.push(bound);
             }
+            // It was reproduced, but with a much longer outage.
             _ => too_long.push(title),
         }
     }
@@ -55,7 +58,8 @@ pub(super) fn assumed(diagnosis: &Diagnosis) -> Vec<String> {
         format!("A lease of {} (--set {name}=…).", exact(*lease_ns as i64))
     });
     let is_untimed = incident.apart_ns.or(incident.stuck_ns).is_none();
-    let releases = design.parameters().get("on_sigterm").is_some_and(|shutdown| shutdown.span.high > 0);
+    let releases_on_sigterm =
+        design.parameters().get("on_sigterm").is_some_and(|shutdown| shutdown.span.high > 0);
     let conditions = [
         (
             is_untimed && !is_outage && incident.symptom != Symptom::LosesLock,
@@ -65,7 +69,7 @@ pub(super) fn assumed(diagnosis: &Diagnosis) -> Vec<String> {
         (!design.sets("work"), "Jobs of any length (--set work=…)."),
         (incident.assumes_schedule(design), "A job that is scheduled often (--set tick_every=…)."),
         (
-            releases && !is_outage,
+            releases_on_sigterm && !is_outage,
             "On SIGTERM, your job stops before the lock is released. If it goes on, every deployment can cause this.",
         ),
         (

@@ -44,7 +44,8 @@ fn the_code_of_each_storage_is_its_directory() {
         let steps = recipes(storage).into_iter().flat_map(|recipe| recipe.steps);
         let mut shown: Vec<String> = steps.filter_map(|step| Some(step.code?.text.to_owned())).collect();
         let directory = fs::read_dir(path("recipes").join(storage.name())).unwrap();
-        let mut files: Vec<_> = directory.map(|it| fs::read_to_string(it.unwrap().path()).unwrap()).collect();
+        let mut files: Vec<_> =
+            directory.map(|entry| fs::read_to_string(entry.unwrap().path()).unwrap()).collect();
         // One file's text can be a part of another's.
         files.sort_by_key(|file| std::cmp::Reverse(file.len()));
         for file in files {

@@ -9,6 +9,7 @@ use serde::Serialize;
 use crate::play::Run;
 use crate::setup::{Fault, Setup, unknown};
 
+/// An exercise: reach `goal` with this lock and fence, and at most `faults_max` faults.
 pub(crate) struct Challenge {
     pub name: &'static str,
     pub title: &'static str,
@@ -23,13 +24,18 @@ pub(crate) struct Challenge {
     goal: Goal,
 }
 
-type Goal = (&'static str, fn(&Counts) -> bool);
+struct Goal {
+    text: &'static str,
+    is_met: fn(&Counts) -> bool,
+}
 
-const TWO_HOLDERS: Goal = ("Two clients believe that they hold the lock", |it| it.double_holders > 0);
-const LOST_DEBIT: Goal = ("A debit is lost", |it| it.lost_debits > 0);
-const REJECTED: Goal = ("The ledger rejects a stale write, and no debit is lost", |it| {
-    it.stale_rejected > 0 && it.lost_debits + it.destroyed_updates == 0
-});
+const TWO_HOLDERS: Goal =
+    Goal { text: "Two clients believe that they hold the lock", is_met: |counts| counts.double_holders > 0 };
+const LOST_DEBIT: Goal = Goal { text: "A debit is lost", is_met: |counts| counts.lost_debits > 0 };
+const REJECTED: Goal = Goal {
+    text: "The ledger rejects a stale write, and no debit is lost",
+    is_met: |counts| counts.stale_rejected > 0 && counts.lost_debits + counts.destroyed_updates == 0,
+};
 
 pub(crate) const CHALLENGES: &[Challenge] = &[
     Challenge {
@@ -112,25 +118,28 @@ pub(crate) struct Progress {
 
 impl Challenge {
     pub fn named(name: &str) -> Result<&'static Challenge, String> {
-        let found = CHALLENGES.iter().find(|it| it.name == name);
-        found.ok_or_else(|| unknown("challenge", name, CHALLENGES.iter().map(|it| it.name)))
+        let found = CHALLENGES.iter().find(|challenge| challenge.name == name);
+        found.ok_or_else(|| unknown("challenge", name, CHALLENGES.iter().map(|challenge| challenge.name)))
     }
 
+    /// Returns the setup with which the exercise begins.
     pub fn start(&self) -> Setup {
         Setup { challenge: Some(self.name.to_owned()), ..Setup::new(self.lock, self.fence) }
     }
 
+    /// Judges a run. The setup comes from the user, so the rules are checked as well as the goal.
     pub fn progress(&self, run: &Run) -> Progress {
-        let Challenge { lock, fence, goal: (goal, is_met), .. } = self;
+        let Challenge { lock, fence, goal, .. } = self;
         let setup = &run.setup;
         let is_allowed = |fault: &Fault| match fault.nodes() {
             (LEDGER, None) => false,
-            (node, to) => self.has_client_faults || ![node].iter().chain(&to).any(|it| is_client_name(it)),
+            _ if self.has_client_faults => true,
+            (node, to) => !is_client_name(node) && !to.is_some_and(is_client_name),
         };
         let spared =
             if self.has_client_faults { "the ledger itself" } else { "the ledger, a client or its links" };
         let conditions = vec![
-            ((*goal).to_owned(), is_met(&run.result.analysis.counts)),
+            (goal.text.to_owned(), (goal.is_met)(&run.result.analysis.counts)),
             (
                 format!("Lock {lock}, fence {fence}, default lease"),
                 setup.lock == *lock && setup.fence == *fence && setup.lease.is_none(),

@@ -20,9 +20,10 @@ extern "C" fn fencepost_resize(length: usize) {
     BUFFER.set(vec![0; length]);
 }
 
+/// Returns the start of the buffer. Any call that replaces its contents can move it.
 #[unsafe(no_mangle)]
 extern "C" fn fencepost_address() -> *mut u8 {
-    BUFFER.with_borrow_mut(|it| it.as_mut_ptr())
+    BUFFER.with_borrow_mut(|buffer| buffer.as_mut_ptr())
 }
 
 #[unsafe(no_mangle)]
@@ -30,6 +31,7 @@ extern "C" fn fencepost_length() -> usize {
     BUFFER.with_borrow(Vec::len)
 }
 
+/// Puts the [catalogue](crate::catalogue) in the buffer.
 #[unsafe(no_mangle)]
 extern "C" fn fencepost_catalogue() {
     BUFFER.set(crate::catalogue().into_bytes());

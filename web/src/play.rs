@@ -18,7 +18,7 @@ use crate::challenge::Challenge;
 use crate::setup::{Fault, Setup};
 use crate::{menu, verdict};
 
-const MS: u64 = 1_000_000;
+const NS_PER_MS: u64 = 1_000_000;
 
 /// A simulated and checked setup.
 pub(crate) struct Run {
@@ -33,10 +33,11 @@ pub(crate) struct Run {
 }
 
 impl Run {
+    /// Simulates and checks a setup. An error is a message for the user.
     pub fn of(mut setup: Setup) -> Result<Run, String> {
         let challenge = setup.challenge.as_deref().map(Challenge::named).transpose()?;
         let (scenario, row) = setup.scenario()?;
-        // The page lists no aliases.
+        // The page lists no aliases, so the response has the canonical names.
         row.lock.name.clone_into(&mut setup.lock);
         fence_label(row.fence).clone_into(&mut setup.fence);
         let config = scenario.run_config(row, setup.seed.into());
@@ -49,24 +50,25 @@ impl Run {
 
     /// Returns the time of the last response to a client, or of the last change to the ledger.
     fn end_of_work_ns(&self) -> u64 {
-        let is_work = |it: &&Entry| {
+        let is_work = |entry: &&Entry| {
             matches!(
-                it.event,
+                entry.event,
                 Event::Ok(_) | Event::Fail(_) | Event::Info(_) | Event::Apply(_) | Event::Refuse(_)
             )
         };
-        self.output.entries.iter().rfind(is_work).map_or(0, |it| it.time_ns)
+        self.output.entries.iter().rfind(is_work).map_or(0, |entry| entry.time_ns)
     }
 
     /// Returns whether each fault fired while there was work to disturb.
     pub fn fired(&self) -> Vec<bool> {
         let end_ns = self.end_of_work_ns();
         // The runner excuses a late fault if a similar one was in time.
-        let is_timely = |fault: &Fault| fault.at().is_none_or(|at| at as u64 * MS <= end_ns);
-        self.setup.faults.iter().zip(&self.result.struck).map(|(it, &fired)| fired && is_timely(it)).collect()
+        let is_timely = |fault: &Fault| fault.at().is_none_or(|at| at as u64 * NS_PER_MS <= end_ns);
+        let faults = self.setup.faults.iter().zip(&self.result.struck);
+        faults.map(|(fault, &fired)| fired && is_timely(fault)).collect()
     }
 
-    /// Returns the number and time, in milliseconds, of each write of a node that no fault holds up yet.
+    /// Returns each write of a node before which no fault pauses it yet: its number, from 1, and its time in ms.
     pub fn writes(&self, node: &str) -> Vec<(i64, u64)> {
         let header = &self.output.header;
         let sent = self.output.entries.iter().filter(|entry| match &entry.event {
@@ -76,44 +78,58 @@ impl Run {
             _ => false,
         });
         let is_held = |number| {
-            let holds = |it: &Fault| matches!(it, Fault::PauseBeforeWrite { write, .. } if *write == number);
-            self.setup.faults.iter().any(|it| it.nodes().0 == node && holds(it))
+            self.setup.faults.iter().any(|fault| match fault {
+                Fault::PauseBeforeWrite { node: paused, write, .. } => paused == node && *write == number,
+                _ => false,
+            })
         };
-        (1..).zip(sent.map(|it| it.time_ns / MS)).filter(|(number, _)| !is_held(*number)).collect()
+        (1..)
+            .zip(sent.map(|entry| entry.time_ns / NS_PER_MS))
+            .filter(|(number, _)| !is_held(*number))
+            .collect()
     }
 
+    /// Returns everything that the page shows of the run.
     pub fn response(&self) -> Value {
         let Run { setup, scenario, row, config, output, result, .. } = self;
         let story = Story::observed(Baseline::new(scenario, config, result), output, &self.cluster, None);
-        let end_ns = (self.end_of_work_ns() / MS / 1_000 + 1) * 1_000 * MS;
+        // The timeline ends at the first whole second after the work.
+        let end_ns = (self.end_of_work_ns() / NS_PER_MS / 1_000 + 1) * 1_000 * NS_PER_MS;
         let paragraphs = |section: &Section| {
+            // The hint applies only to the command line.
             let hint = fencepost_reports::internal::hint(&story);
-            let shown = Vec::from_iter(section.paragraphs.iter().filter(|it| Some(*it) != hint));
+            let shown =
+                Vec::from_iter(section.paragraphs.iter().filter(|paragraph| Some(*paragraph) != hint));
             json!({ "title": section.title, "paragraphs": shown })
         };
-        let steps = story.steps().iter().map(|it| {
-            let emphasis = format!("{:?}", it.emphasis).to_lowercase();
-            json!({ "micros": it.time_ns / 1_000, "actor": it.actor, "text": it.text, "note": it.note, "emphasis": emphasis })
+        let steps = story.steps().iter().map(|step| {
+            json!({
+                "micros": step.time_ns / 1_000,
+                "actor": step.actor,
+                "text": step.text,
+                "note": step.note,
+                "emphasis": format!("{:?}", step.emphasis).to_lowercase(),
+            })
         });
         let fixes = story
             .fixes()
             .iter()
-            .filter_map(|it| Some(json!({ "label": label(it), "setup": self.with(it)? })));
+            .filter_map(|fix| Some(json!({ "label": label(fix), "setup": self.with(fix)? })));
         let saved = SavedRun::new(scenario, *row, config, result.digest);
         json!({
             "setup": setup,
             "lease": config.lease.as_millis() as u64,
             "stage": stage::html(output, &result.analysis, &story, &self.cluster, Some((0, end_ns)), "run"),
-            "end": end_ns / MS,
+            "end": end_ns / NS_PER_MS,
             "fired": self.fired(),
             "offers": menu::offers(self),
-            "writes": Value::from_iter(output.header.nodes.iter().map(|it| (it, json!(self.writes(it))))),
+            "writes": Value::from_iter(output.header.nodes.iter().map(|node| (node, json!(self.writes(node))))),
             "verdict": verdict::of(self, &story),
             "setting": paragraphs(story.setting()),
             "steps": Value::from_iter(steps),
             "ending": Value::from_iter(story.ending().iter().map(paragraphs)),
             "fixes": Value::from_iter(fixes),
-            "challenge": self.challenge.map(|it| it.progress(self)),
+            "challenge": self.challenge.map(|challenge| challenge.progress(self)),
             "digest": result.digest.short(),
             "toml": scenario.source,
             "saved": serde_json::to_string_pretty(&saved).expect("a run has only string keys"),
@@ -129,7 +145,7 @@ impl Run {
                 Change::Fence(fence) => fence_label(*fence).clone_into(&mut setup.fence),
                 Change::Lock(lock) => lock.name.clone_into(&mut setup.lock),
                 Change::Set("lease", _) => {
-                    setup.lease = Some(scenario.parameters_of(row.lock).lease().low / MS as i64)
+                    setup.lease = Some(scenario.parameters_of(row.lock).lease().low / NS_PER_MS as i64)
                 }
                 _ => return None,
             }

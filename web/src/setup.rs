@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use fencepost_models::catalogue::{self};
+use fencepost_models::catalogue;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::internal::SENTINEL_DOWN_AFTER;
 use fencepost_models::internal::targets::LEDGER;
@@ -15,17 +15,19 @@ use fencepost_scenarios::{Row, Scenario, Span, applies};
 use fencepost_sim::fault::{self as scheduled, FaultKind, PauseCause, Target, Trigger};
 use serde::{Deserialize, Serialize};
 
+// A setup can come from any link, so everything that determines the cost of a run has a limit.
 pub(crate) const REQUEST_BYTES_MAX: usize = 4_000;
 pub(crate) const FAULTS_MAX: usize = 12;
 pub(crate) const LEASE_MS: RangeInclusive<i64> = 1_000..=120_000;
 pub(crate) const AT_MS: RangeInclusive<i64> = 0..=300_000;
 pub(crate) const DURATION_MS: RangeInclusive<i64> = 1..=180_000;
 pub(crate) const STEP_MS: RangeInclusive<i64> = -3_600_000..=3_600_000;
+/// The numbers of the writes before which a client can be paused.
 pub(crate) const WRITE: RangeInclusive<i64> = 1..=20;
 
 /// Two clients with one job each are enough for a conflict, and fit on one timeline.
 const CLIENTS: i64 = 2;
-const MS: i64 = 1_000_000;
+const NS_PER_MS: i64 = 1_000_000;
 const WORKLOAD: &str = "ledger";
 
 /// Everything that determines a run. A link to the playground holds one.
@@ -118,7 +120,7 @@ impl Fault {
     /// Returns the fault as the simulator schedules it, if `scene` has its nodes and its times are within the limits.
     fn scheduled(&self, scene: &Scene) -> Result<scheduled::Fault, String> {
         let (node, to) = self.nodes();
-        if let Some(name) = [node].into_iter().chain(to).find(|it| scene.node(it).is_none()) {
+        if let Some(name) = [node].into_iter().chain(to).find(|name| scene.node(name).is_none()) {
             return Err(format!("This lock has no node {name:?}. Remove the fault, or choose another lock."));
         }
         let pause = FaultKind::Pause { cause: PauseCause::Gc };
@@ -150,11 +152,12 @@ impl Fault {
 /// Converts milliseconds to nanoseconds, if they are within the range.
 fn within(key: &str, ms: i64, range: RangeInclusive<i64>) -> Result<i64, String> {
     let [value, low, high] = [ms, *range.start(), *range.end()].map(|ms| ms as f64 / 1_000.0);
-    range.contains(&ms).then(|| ms * MS).ok_or_else(|| {
+    range.contains(&ms).then(|| ms * NS_PER_MS).ok_or_else(|| {
         format!("`{key}` is {value} s, but the playground allows {low} s to {high} s. A scenario file can go further.")
     })
 }
 
+/// Returns the error for a name that is not among `known`, with a suggestion if one is close.
 pub(crate) fn unknown<'a>(noun: &str, name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     let help = did_you_mean(name, known).unwrap_or_else(|| "choose one from the list.".to_owned());
     format!("There is no {noun} {name:?}: {help}")
@@ -172,6 +175,7 @@ impl Setup {
         Setup { lock, fence, lease: None, seed: 0, faults: Vec::new(), challenge: None }
     }
 
+    /// Reads a setup from JSON. Its names and values are checked by [`Setup::scenario`].
     pub fn parse(request: &str) -> Result<Setup, String> {
         if request.len() > REQUEST_BYTES_MAX {
             return Err(format!(
@@ -185,7 +189,8 @@ impl Setup {
 
     pub fn row(&self) -> Result<Row, String> {
         let lock = catalogue::lock(&self.lock);
-        let lock = lock.ok_or_else(|| unknown("lock", &self.lock, crate::menu::locks().map(|it| it.name)))?;
+        let lock =
+            lock.ok_or_else(|| unknown("lock", &self.lock, crate::menu::locks().map(|known| known.name)))?;
         let fence = catalogue::fence(&self.fence);
         let fence = fence.ok_or_else(|| unknown("fence", &self.fence, fence_labels()))?;
         Ok(Row { lock, fence, workload: catalogue::workload(WORKLOAD).expect("it is built in") })
@@ -206,7 +211,7 @@ impl Setup {
                 "The playground allows {FAULTS_MAX} faults. Remove one, or use a scenario file."
             ));
         }
-        if self.faults.iter().any(|it| it.misses_ledger(row.lock)) {
+        if self.faults.iter().any(|fault| fault.misses_ledger(row.lock)) {
             return Err("This lock keeps the ledger in its own servers. Choose one of those for the fault."
                 .to_owned());
         }
@@ -221,17 +226,17 @@ impl Setup {
         let mut builder = Builder::new(row, "A run from the playground", &description)
             .count("clients", CLIENTS)
             .count("jobs", 1)
-            .duration("work", 4_000 * MS)
-            .duration("limit", 600_000 * MS);
+            .duration("work", 4_000 * NS_PER_MS)
+            .duration("limit", 600_000 * NS_PER_MS);
         if let Some(lease) = self.lease {
             builder = builder.duration("lease", within("lease", lease, LEASE_MS)?);
         }
         // With the default of 30 s, every job and lease would be over before a failover.
         if row.lock.family.settings.contains(SENTINEL_DOWN_AFTER) {
-            builder = builder.duration(SENTINEL_DOWN_AFTER.name, 1_000 * MS);
+            builder = builder.duration(SENTINEL_DOWN_AFTER.name, 1_000 * NS_PER_MS);
         }
         let scene = scene(row);
-        let faults: Result<Vec<_>, _> = self.faults.iter().map(|it| it.scheduled(&scene)).collect();
+        let faults: Result<Vec<_>, _> = self.faults.iter().map(|fault| fault.scheduled(&scene)).collect();
         Ok(builder.schedule(&faults?))
     }
 }

@@ -1,3 +1,5 @@
+//! Tests of the playground's engine, mostly through the requests that the page sends.
+
 use fencepost_checker::history::Entry;
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::LockInfo;
@@ -17,7 +19,7 @@ use crate::{menu, respond};
 const MS: u64 = 1_000_000;
 
 fn one_of_each_family() -> impl Iterator<Item = &'static LockInfo> {
-    catalogue::families().flat_map(|family| catalogue::locks().into_iter().find(|it| it.family == family))
+    catalogue::families().flat_map(|family| catalogue::locks().into_iter().find(|lock| lock.family == family))
 }
 
 fn response(request: &Value) -> Value {
@@ -47,8 +49,8 @@ fn clock_step(node: &str, at: i64) -> Value {
 #[test]
 fn the_menu_opens_with_the_main_systems() {
     let menu = menu::catalogue();
-    let main = menu["locks"].as_array().unwrap().iter().take_while(|it| it["group"] == "Main systems");
-    let names = Vec::from_iter(main.map(|it| it["name"].as_str().unwrap()));
+    let main = menu["locks"].as_array().unwrap().iter().take_while(|lock| lock["group"] == "Main systems");
+    let names = Vec::from_iter(main.map(|lock| lock["name"].as_str().unwrap()));
     assert_eq!((&names[..4], names.len()), (&["redis", "redis-sentinel", "redlock", "etcd"][..], 11));
 }
 
@@ -230,7 +232,7 @@ fn bad_requests_are_refused_with_a_cause() {
         (with(link("client-2")), "clients send nothing to each other"),
     ] {
         let error = response(&request)["error"].take();
-        assert!(error.as_str().is_some_and(|it| it.contains(cause)), "{request}: {error}");
+        assert!(error.as_str().is_some_and(|text| text.contains(cause)), "{request}: {error}");
     }
 }
 
@@ -250,10 +252,13 @@ fn the_download_restores_the_same_run() {
 fn placed(offer: &Fault, run: &Run, at: u64, duration: i64) -> Option<Fault> {
     let mut fault = json!(offer);
     if let Fault::PauseBeforeWrite { node, .. } = offer {
-        fault["write"] = json!(run.writes(node).iter().find(|(_, ms)| *ms >= at)?.0);
+        let (number, _) = run.writes(node).into_iter().find(|(_, ms)| *ms >= at)?;
+        fault["write"] = json!(number);
     }
     for (key, value) in [("at", at as i64), ("duration", duration)] {
-        fault.get_mut(key).into_iter().for_each(|it| *it = json!(value));
+        if let Some(field) = fault.get_mut(key) {
+            *field = json!(value);
+        }
     }
     serde_json::from_value(fault).unwrap()
 }
@@ -278,7 +283,7 @@ fn a_new_fault_changes_nothing_before_its_time() {
                 setup.faults.push(fault);
                 let next = Run::of(setup).unwrap();
                 let past = |run: &Run| -> Vec<Entry> {
-                    run.output.entries.iter().take_while(|it| it.time_ns < at * MS).cloned().collect()
+                    run.output.entries.iter().take_while(|entry| entry.time_ns < at * MS).cloned().collect()
                 };
                 prop_assert_eq!(past(&run), past(&next), "{:?}", &next.setup);
                 run = next;
@@ -295,7 +300,7 @@ fn solution(challenge: &Challenge) -> Value {
         "redis-server" => json!([clock_step("redis", 3_500)]),
         "etcd" => json!([late_write_of("client-2", 16_000)]),
         "etcd-write-fence" | "etcd-read-write-fence" => json!([late_write_of("client-2", 11_500)]),
-        "redlock" => json!(["redis-1", "redis-2", "redis-3"].map(|it| clock_step(it, 2_000))),
+        "redlock" => json!(["redis-1", "redis-2", "redis-3"].map(|node| clock_step(node, 2_000))),
         name => panic!("{name} has no known solution"),
     }
 }
@@ -308,25 +313,31 @@ fn each_challenge_has_a_solution_and_rejects_cheats() {
             setup["faults"] = solution(challenge);
             change(&mut setup);
             let progress = challenge.progress(&Run::of(serde_json::from_value(setup).unwrap()).unwrap());
-            let unmet = Vec::from_iter(progress.conditions.into_iter().filter(|it| !it.1).map(|it| it.0));
+            let unmet = progress.conditions.into_iter().filter(|(_, is_met)| !is_met);
+            let unmet = Vec::from_iter(unmet.map(|(condition, _)| condition));
             assert_eq!(progress.solved.is_some(), unmet.is_empty());
             unmet
         };
         let breaks = |rule: &str, change: &dyn Fn(&mut Value)| {
-            assert!(unmet(change).iter().any(|it| it.contains(rule)), "{}: {rule}", challenge.name);
+            assert!(
+                unmet(change).iter().any(|condition| condition.contains(rule)),
+                "{}: {rule}",
+                challenge.name
+            );
         };
         assert_eq!(unmet(&|_| ()), [""; 0], "{}", challenge.name);
-        assert_eq!(unmet(&|it| it["faults"] = json!([])).len(), 1, "{}: only the goal", challenge.name);
+        assert_eq!(unmet(&|setup| setup["faults"] = json!([])).len(), 1, "{}: only the goal", challenge.name);
         let sibling = [("redis", "redis-naive"), ("etcd", "etcd-unchecked"), ("redlock", "redlock-rb")];
-        breaks("Lock ", &|it| {
-            it["lock"] = json!(sibling.iter().find(|(lock, _)| it["lock"] == *lock).unwrap().1)
+        breaks("Lock ", &|setup| {
+            let (_, other) = sibling.iter().find(|(lock, _)| setup["lock"] == *lock).unwrap();
+            setup["lock"] = json!(other);
         });
-        breaks("Lock ", &|it| it["fence"] = json!(if it["fence"] == "off" { "cas" } else { "off" }));
-        breaks("Lock ", &|it| it["lease"] = json!(2_000));
-        breaks("At most", &|it| it["faults"].as_array_mut().unwrap().push(late_write(1)));
-        breaks("No fault", &|it| it["faults"] = json!([fault("power-off", "ledger", 4_000, 1_000)]));
+        breaks("Lock ", &|setup| setup["fence"] = json!(if setup["fence"] == "off" { "cas" } else { "off" }));
+        breaks("Lock ", &|setup| setup["lease"] = json!(2_000));
+        breaks("At most", &|setup| setup["faults"].as_array_mut().unwrap().push(late_write(1)));
+        breaks("No fault", &|setup| setup["faults"] = json!([fault("power-off", "ledger", 4_000, 1_000)]));
         if challenge.title.contains("touching only") {
-            breaks("No fault", &|it| it["faults"] = json!([late_write(16_000)]));
+            breaks("No fault", &|setup| setup["faults"] = json!([late_write(16_000)]));
         }
     }
     let repeated = json!({ "lock": "etcd", "fence": "write", "challenge": "etcd-write-fence", "faults": [late_write_of("client-2", 16_000)] });

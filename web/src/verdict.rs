@@ -47,8 +47,8 @@ pub(crate) fn of(run: &Run, story: &Story) -> Summary {
         RunVerdict::NoAnomaly => ("unknown", "No anomaly in this run"),
     };
 
-    let late = (1..).zip(&fired).filter(|(_, fired)| !**fired);
-    let mut caveats: Vec<String> = late
+    let unfired = (1..).zip(&fired).filter(|(_, fired)| !**fired);
+    let mut caveats: Vec<String> = unfired
         .map(|(number, _)| format!("Fault {number} did not fire while there was work to disturb."))
         .collect();
     if !has_data {
@@ -72,7 +72,8 @@ pub(crate) fn of(run: &Run, story: &Story) -> Summary {
             let finding = describe_finding(analysis, &analysis.findings[worst.number - 1]);
             format!("Finding {} of {}, {finding}.", worst.number, worst.of)
         }
-        None => Vec::from_iter(analysis.contract.broken().into_iter().map(|it| it.breach())).join("; "),
+        None => Vec::from_iter(analysis.contract.broken().into_iter().map(|guarantee| guarantee.breach()))
+            .join("; "),
     };
     Summary {
         signal,

@@ -1,5 +1,8 @@
 //! Searches fault schedules and parameters for violations of a property, and shrinks what it finds.
 //!
+//! A *trial* is a seed, the values of the searched parameters and a fault schedule. Trials come in turns from the
+//! *systematic pass*, a fixed list of fault *placements*, and from the *swarm*, which draws them at random.
+//!
 //! Trial `i` of a hunt depends only on the hunt's settings and on `i`. Threads, shards and interruptions therefore
 //! cannot change a result.
 //!
@@ -170,12 +173,17 @@ impl Hunt {
         let model = FaultModel::new(request, row)?;
         let space = Space::new(scenario, row, request.property)?;
         let topology = Topology::probe(&space, &model);
-        let scripted = (0..space::SEEDS).filter(|_| scenario.has_faults()).map(|seed| {
-            let allowed =
-                scenario.run_config(row, seed).faults.into_iter().filter(|fault| model.allows(fault, row));
-            Trial { faults: allowed.take(model.max_faults).collect(), ..space.baseline(seed) }
-        });
-        let scripted = scripted.filter(|trial| !trial.faults.is_empty()).collect();
+        let mut scripted = Vec::new();
+        if scenario.has_faults() {
+            for seed in 0..space::SEEDS {
+                let mut faults = scenario.run_config(row, seed).faults;
+                faults.retain(|fault| model.allows(fault, row));
+                faults.truncate(model.max_faults);
+                if !faults.is_empty() {
+                    scripted.push(Trial { faults, ..space.baseline(seed) });
+                }
+            }
+        }
         Ok(Hunt {
             property: request.property,
             defects_only: request.defects_only,
@@ -215,10 +223,13 @@ impl Hunt {
         Budget::Trials((2 * self.placement_count().next_multiple_of(TURN)).max(1_000).next_multiple_of(100))
     }
 
-    /// Returns the placement that a trial tries, or `None` if the trial belongs to the swarm.
+    /// Returns the index of the placement that a trial tries, or `None` if the trial belongs to the swarm.
+    ///
+    /// The systematic pass has the even turns, until its placements are used up.
     fn placement(&self, number: u64) -> Option<u64> {
         let (turn, offset) = (number / TURN, number % TURN);
-        Some(turn / 2 * TURN + offset).filter(|index| turn % 2 == 0 && *index < self.placement_count())
+        let index = turn / 2 * TURN + offset;
+        (turn % 2 == 0 && index < self.placement_count()).then_some(index)
     }
 
     fn placements(&self) -> &[Trial] {
@@ -229,6 +240,7 @@ impl Hunt {
         self.placements().len() as u64
     }
 
+    /// Returns the trial with this number, with its network faults shortened to the hunt's limits.
     fn trial(&self, number: u64) -> Trial {
         let mut trial = match self.placement(number) {
             Some(index) => self.placements()[index as usize].clone(),
@@ -275,6 +287,7 @@ impl Hunt {
     }
 }
 
+/// Returns the first row of the scenario that the request selects. Fails if it selects several locks.
 fn row(scenario: &Scenario, request: &Request) -> Result<Row, HuntError> {
     let list = |name: &Option<String>| Vec::from_iter(name.clone());
     let (locks, fences, workloads) = (list(&request.lock), list(&request.fence), list(&request.workload));

@@ -59,7 +59,8 @@ impl Counterexample {
         results.is_ok_and(|results| {
             let has_finding = results.rows.iter().any(|row| row.findings >= self.finding.unwrap_or(0) as u64);
             // An earlier release did not write down the liveness failures of a counterexample to safety.
-            let is_implied = |it: &judge::Failure| it.property == Property::Liveness && !it.is_absence();
+            let is_implied =
+                |failure: &judge::Failure| failure.property == Property::Liveness && !failure.is_absence();
             has_finding && judge::expectations(&scenario, &results).iter().all(is_implied)
         })
     }
@@ -91,17 +92,19 @@ impl Hunt {
         let fires = |index: usize| runs.iter().flat_map(|run| &run.result).any(|result| result.struck[index]);
         let is_control = !(0..trial.faults.len()).all(fires);
         // A liveness failure in any seed would fail the file, unless the file expects it.
-        let stalls =
-            (0..=trial.seed).zip(&runs).filter(|(_, run)| run.result.is_some()).filter_map(|(seed, _)| {
-                let config = scenario.run_config(row, seed);
-                let (result, liveness) = run_with_liveness(&config).ok()?;
-                stall(&config, &result, &liveness)
-            });
-        let expectations = violation.map(|it| expectations(it, stalls, &runs)).unwrap_or_default();
+        let stall_in = |seed| {
+            let config = scenario.run_config(row, seed);
+            let (result, liveness) = run_with_liveness(&config).ok()?;
+            stall(&config, &result, &liveness)
+        };
+        let checked_runs = (0..=trial.seed).zip(&runs).filter(|(_, run)| run.result.is_some());
+        let stalls = checked_runs.filter_map(|(seed, _)| stall_in(seed));
+        let expectations = violation.map(|found| expectations(found, stalls, &runs)).unwrap_or_default();
         let shown = Knob::ALL
             .into_iter()
             .filter(|knob| is_load(*knob) || trial[*knob] != self.space.baseline(0)[*knob]);
-        let check = violation.filter(|it| it.nature == Some(Nature::Defect)).and_then(|it| it.check);
+        let check =
+            violation.filter(|found| found.nature == Some(Nature::Defect)).and_then(|found| found.check);
         let unreproduced =
             || Some("the scenario does not reproduce this: is the model deterministic?".to_owned());
         Counterexample {
@@ -111,9 +114,9 @@ impl Hunt {
                 .map(|knob| format!("{}={}", knob.name(), trial[knob].written(knob.kind())))
                 .collect(),
             seed: trial.seed,
-            finding: violation.and_then(|it| it.finding),
-            check: check.map(|it| it.name().to_owned()),
-            error: violation.map_or_else(unreproduced, |it| it.detail.clone()),
+            finding: violation.and_then(|found| found.finding),
+            check: check.map(|check| check.name().to_owned()),
+            error: violation.map_or_else(unreproduced, |found| found.detail.clone()),
             scenario: builder.control(is_control).text() + &expectations,
         }
     }
@@ -122,13 +125,11 @@ impl Hunt {
     pub(super) fn builder(&self, trial: &Trial, title: &str, description: &str) -> Builder {
         let mut builder = Builder::new(self.row(), title, description);
         for knob in Knob::ALL {
-            // The default of `give_up_after` depends on the load.
-            let is_given = knob == Knob::Timeout && self.space.written.contains_key(knob.name());
-            if is_load(knob)
-                || knob == Knob::GiveUpAfter
-                || is_given
-                || trial[knob] != self.space.default_of(knob)
-            {
+            // The default of `give_up_after` depends on the load, and a timeout that is set replaces a library's own.
+            // So leaving either out can change the run, even if it equals the default.
+            let is_given_timeout = knob == Knob::Timeout && self.space.written.contains_key(knob.name());
+            let is_always_stated = is_load(knob) || knob == Knob::GiveUpAfter || is_given_timeout;
+            if is_always_stated || trial[knob] != self.space.default_of(knob) {
                 builder = builder.set(knob.name(), knob.kind(), trial[knob]);
             }
         }
@@ -141,7 +142,8 @@ fn is_load(knob: Knob) -> bool {
     matches!(knob, Knob::Clients | Knob::Jobs | Knob::Lease | Knob::Work)
 }
 
-/// Formats what the runs of a scenario show. After an internal error there is nothing to expect.
+/// Returns the `[[expect]]` table that the runs of a scenario satisfy. After an internal error there is nothing to
+/// expect.
 fn expectations(
     violation: &Violation,
     stalls: impl Iterator<Item = Violation>,
@@ -163,9 +165,9 @@ fn expectations(
     let unfinished =
         analyses().any(|analysis| analysis.counts.jobs_unfinished > 0).then_some(("jobs_unfinished", 0));
     let mut counts = Vec::new();
-    for (count, value) in
-        violation.exceeds.into_iter().chain(stalls.filter_map(|it| it.exceeds)).chain(unfinished)
-    {
+    let of_stalls = stalls.filter_map(|stall| stall.exceeds);
+    for (count, value) in violation.exceeds.into_iter().chain(of_stalls).chain(unfinished) {
+        // A table can have each key only once.
         if !counts.iter().any(|line: &String| line.starts_with(&format!("{count} "))) {
             counts.push(format!("{count} = \">{value}\"\n"));
         }

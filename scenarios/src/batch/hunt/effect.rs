@@ -1,4 +1,7 @@
 //! The forms that each kind of fault takes in a hunt, and their sizes.
+//!
+//! A *form* is a kind with everything but its durations chosen, such as a backward clock step or a cut towards one
+//! server. The hunt chooses a form and a size separately, and [`sized`] derives all durations from that size.
 
 use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target};
 use fencepost_sim::internal::Action;
@@ -28,7 +31,8 @@ pub(super) fn forms(kind: &FaultKindInfo, peers: &[Target]) -> Vec<FaultKind> {
     forms.into_iter().map(Action::into_kind).collect()
 }
 
-/// Returns a fault in one of its [`forms`], lasting for `ns` or moving a clock by that much.
+/// Returns a fault in one of its [`forms`], lasting for `ns` or moving a clock by that much. A period or delay within
+/// the fault scales with `ns`.
 pub(super) fn sized(form: &Fault, ns: i64) -> Fault {
     use Action as K;
     const SLEW_MAX: i64 = 3_600_000 * MS;

@@ -9,6 +9,11 @@ use super::trial::{Knob, MS, Trial};
 use super::{Hunt, Property};
 use crate::syntax::quantity::Span;
 
+/// The variations that a run earns if its tokens did not increase, so that the fence could let a stale write pass.
+const VARIATIONS_AFTER_BAD_TOKENS: usize = 48;
+/// The variations that a run earns if a stale write reached the resource, or a guarantee was broken.
+const VARIATIONS_AFTER_BREACH: usize = 4;
+
 impl Hunt {
     /// Runs a numbered trial and any variations of it. Only the last run can have a violation. Returns `None` if the
     /// runs were cancelled.
@@ -16,7 +21,9 @@ impl Hunt {
         // The complement gives the variations another random stream than the one that generated the trial.
         let mut swarm = Swarm::new(self, !number);
         let (mut runs, mut trial) = (Vec::<(Trial, Observation)>::new(), self.trial(number));
-        let (mut nearest, mut allowed, mut is_aimed) = (0, 0, false);
+        // The index of the nearest miss so far, and the number of variations that it has earned.
+        let (mut nearest, mut allowed) = (0, 0);
+        let mut is_aimed = false;
         loop {
             let observation = self.screen(&trial, stop)?;
             let (earned, is_found) = (self.variations(&observation), !observation.violations.is_empty());
@@ -32,11 +39,13 @@ impl Hunt {
                 return Some(runs);
             }
             is_aimed = aimed.is_some();
-            trial = aimed.unwrap_or_else(|| swarm.variation(runs[nearest].0.clone()));
+            let (nearest_miss, _) = &runs[nearest];
+            trial = aimed.unwrap_or_else(|| swarm.variation(nearest_miss.clone()));
         }
     }
 
     /// Returns the trial with jobs that end just after a rival has read the data, before the holder can learn of it.
+    /// Returns `None` if no rival overtook a holder, or if that would not change the trial.
     fn aimed(&self, trial: &Trial, observation: &Observation) -> Option<Trial> {
         let after_ns = i64::try_from(observation.overtaken_after_ns?).ok()?;
         let work = after_ns + 20 * trial[Knob::Latency].high;
@@ -57,11 +66,12 @@ impl Hunt {
         };
         let (analysis, counts) = (&result.analysis, &result.analysis.counts);
         if self.has_bad_tokens(observation) {
-            48
+            VARIATIONS_AFTER_BAD_TOKENS
         } else if counts.stale_accepted + counts.stale_rejected > 0 || !analysis.contract.broken().is_empty()
         {
-            4
+            VARIATIONS_AFTER_BREACH
         } else {
+            // An overlap alone earns only the run that is aimed at it.
             usize::from(observation.overtaken_after_ns.is_some())
         }
     }

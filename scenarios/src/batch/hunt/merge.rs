@@ -27,6 +27,7 @@ pub fn merge(mut reports: Vec<(String, Report)>) -> Result<Report, HuntError> {
             )));
         }
     }
+    // Of a repeated shard, `one_of_each` keeps the first report.
     reports.sort_by_key(|(_, report)| Reverse((report.coverage.runs, report.complete)));
     let reports = one_of_each(reports, |(_, report)| report.shard)?;
     if let Some((name, report)) = reports.iter().find(|(_, report)| !report.complete) {
@@ -37,6 +38,7 @@ pub fn merge(mut reports: Vec<(String, Report)>) -> Result<Report, HuntError> {
     Ok(reports.reduce(Report::joined).expect("a complete set has a shard"))
 }
 
+/// Returns the command-line flag that sets a budget.
 fn flag(budget: Budget) -> String {
     match budget {
         Budget::Trials(trials) => format!("--seeds {trials}"),
@@ -52,8 +54,12 @@ fn differ(key: &str, one: &Value, other: &Value) -> Option<String> {
             own.keys().chain(others.keys()).find_map(|key| differ(key, &one[key], &other[key]))
         }
         (Value::Array(own), Value::Array(others)) => {
-            let item = own.iter().chain(others).find(|it| !own.contains(it) || !others.contains(it));
-            Some(item.map_or(format!("their `{key}` differ"), |it| format!("only one has {it} in `{key}`")))
+            let unshared =
+                own.iter().chain(others).find(|item| !own.contains(item) || !others.contains(item));
+            Some(match unshared {
+                Some(item) => format!("only one has {item} in `{key}`"),
+                None => format!("their `{key}` differ"),
+            })
         }
         (Value::Null, value) | (value, Value::Null) => Some(format!("only one sets `{key}`, to {value}")),
         _ => Some(format!("`{key}` is {one} in one and {other} in the other")),
@@ -79,6 +85,7 @@ impl Report {
             .or_else(|| differ("fingerprint", &json!(self.fingerprint), &json!(other.fingerprint)))
     }
 
+    /// Adds the coverage and findings of another shard.
     fn joined(mut self, other: Report) -> Report {
         let add = |sum: &mut u64, more: u64| *sum = sum.saturating_add(more);
         add(&mut self.coverage.trials, other.coverage.trials);
@@ -91,12 +98,13 @@ impl Report {
             add(self.coverage.faults_fired.entry(kind).or_default(), fired);
         }
         for finding in other.findings {
-            let Some(own) = self.findings.iter_mut().find(|it| it.group() == finding.group()) else {
+            let Some(own) = self.findings.iter_mut().find(|own| own.group() == finding.group()) else {
                 self.findings.push(finding);
                 continue;
             };
             add(&mut own.runs, finding.runs);
             own.first_trial = own.first_trial.min(finding.first_trial);
+            // An unsharded hunt also keeps the least origin, so both end with the same counterexample.
             if finding.origin < own.origin {
                 (own.origin, own.counterexample) = (finding.origin, finding.counterexample);
             }

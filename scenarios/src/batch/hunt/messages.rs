@@ -1,5 +1,8 @@
-//! Faults at messages: one at each request and response of a small run, and a second one at each message that is sent
-//! only after a first fault.
+//! Plans the part of the systematic pass that places faults at a client's requests and responses.
+//!
+//! Two small runs without a fault list their messages, and each of those gets single faults. Some code runs only after
+//! a fault, such as a retry or a takeover. So the runs are repeated with an *opening* fault, and each message on a new
+//! path gets a second one. A few races need exact timing, and have trials of their own.
 
 use fencepost_checker::history::F;
 use fencepost_models::base::aims::CLIENTS;
@@ -30,7 +33,9 @@ const ORPHANED_NS: i64 = 120 * SECOND;
 
 /// The trials that place faults at messages.
 pub(super) struct AtMessages {
+    /// The trials with a single fault, and the blackouts and races.
     pub singles: Vec<Trial>,
+    /// The trials with a second fault, at a message that follows the first.
     pub pairs: Vec<Trial>,
 }
 
@@ -39,8 +44,11 @@ pub(super) struct AtMessages {
 struct Sizes {
     /// Long enough for a rival to act, but too short for the client to notice.
     within_timeout: i64,
+    /// Long enough for a request to time out.
     past_timeout: i64,
+    /// Long enough for a lease to expire.
     past_lease: i64,
+    /// Long enough to outlast the lease, the timeout and the service's timers in sequence.
     past_all: i64,
     /// Long enough for the network to lose a message for good.
     lost: i64,
@@ -75,10 +83,11 @@ impl AtMessages {
             singles.extend(sites.iter().flat_map(|site| planner.blackouts(load, site)));
             openings.extend(planner.trials(load, planner.openings(&sites)));
         }
-        singles.extend(planner.release_races(&loads[1]));
-        singles.extend((0..RACE_SEEDS).filter_map(|seed| planner.calm_release_race(&loads[1], seed)));
-        singles.extend(planner.takeover_races(&loads[1]));
-        let mut pairs = planner.late_renewals(&loads[1]);
+        let [_, long] = &loads;
+        singles.extend(planner.release_races(long));
+        singles.extend((0..RACE_SEEDS).filter_map(|seed| planner.calm_release_race(long, seed)));
+        singles.extend(planner.takeover_races(long));
+        let mut pairs = planner.late_renewals(long);
         for opening in &openings {
             let sites = paths.explore(space, opening);
             singles.extend(planner.longer_cuts(opening, &sites));
@@ -92,7 +101,7 @@ impl AtMessages {
 /// Returns `true` if a whole cluster loses power at a response, and the server that sent it is the last to return.
 pub(crate) fn is_blackout(faults: &[Fault]) -> bool {
     matches!(faults, [first, second] if first.when == second.when && is_at_message(first)
-        && faults.iter().all(|it| it.what == FaultKind::PowerOff))
+        && faults.iter().all(|fault| fault.what == FaultKind::PowerOff))
 }
 
 fn client() -> Target {
@@ -117,8 +126,8 @@ impl Planner<'_> {
         let work_ns = short[Knob::Work].high.min(self.sizes.past_timeout * 5 / 2).max(short[Knob::Work].low);
         self.space.set(&mut short, Knob::Work, Span::exactly(work_ns));
         // If the user has fixed a shorter job, several of them keep the lock as busy.
-        let jobs = (work_ns.max(self.sizes.past_timeout * 5 / 2) / short[Knob::Work].high.max(1))
-            .clamp(1, SHORT_JOBS_MAX);
+        let busy_ns = work_ns.max(self.sizes.past_timeout * 5 / 2);
+        let jobs = (busy_ns / short[Knob::Work].high.max(1)).clamp(1, SHORT_JOBS_MAX);
         self.space.set(&mut short, Knob::Jobs, Span::exactly(jobs));
         self.space.set(&mut long, Knob::Jobs, Span::exactly(1));
         self.space.set(&mut long, Knob::Clients, Span::exactly(2));
@@ -134,11 +143,8 @@ impl Planner<'_> {
     fn release_races(&self, long: &Trial) -> Vec<Trial> {
         let Some(work_ns) = work_until_renewal_ns(self.space, long) else { return Vec::new() };
         let mut load = long.clone();
-        self.space.set(
-            &mut load,
-            Knob::Work,
-            Span::exactly((work_ns + self.sizes.within_timeout / 2) / MS * MS),
-        );
+        let work_ns = (work_ns + self.sizes.within_timeout / 2) / MS * MS;
+        self.space.set(&mut load, Knob::Work, Span::exactly(work_ns));
         let singles = self.with_each_delayed(&load, F::Renew);
         let pairs =
             Vec::from_iter(singles.iter().flat_map(|trial| self.with_each_delayed(trial, F::Release)));
@@ -148,12 +154,10 @@ impl Planner<'_> {
     /// Returns a trial without a fault in which the release begins just after a renewal. A fault would excuse the wait
     /// for a lock that this race leaves behind, so an uneven latency has to reorder the messages.
     fn calm_release_race(&self, long: &Trial, seed: u64) -> Option<Trial> {
-        let (mut trial, Span { low, high }) = (Trial { seed, ..long.clone() }, long[Knob::Latency]);
-        self.space.set(
-            &mut trial,
-            Knob::Latency,
-            Span { low, high: high.max(self.sizes.within_timeout / DELAYS_PER_WAIT) },
-        );
+        let mut trial = Trial { seed, ..long.clone() };
+        let Span { low, high } = long[Knob::Latency];
+        let high = high.max(self.sizes.within_timeout / DELAYS_PER_WAIT);
+        self.space.set(&mut trial, Knob::Latency, Span { low, high });
         let work_ns = work_until_renewal_ns(self.space, &trial)?;
         self.space.set(&mut trial, Knob::Work, Span::exactly((work_ns / MS + 1) * MS));
         Some(trial)
@@ -168,33 +172,39 @@ impl Planner<'_> {
         late.iter().flat_map(|trial| self.with_each_delayed(trial, F::Renew)).collect()
     }
 
-    /// Returns the trials in which a renewal arrives shortly before the next one, which may then skip its write, and the
-    /// link fails afterwards.
+    /// Returns the trials in which a renewal arrives shortly before the next one, which may then skip its write, and
+    /// the link fails afterwards.
     fn late_renewals(&self, long: &Trial) -> Vec<Trial> {
         let Some(period) = self.space.config(long).renew_every() else { return Vec::new() };
-        let requests = |trial: &Trial| {
-            let sites = Paths::default().explore(self.space, trial).into_iter();
-            Vec::from_iter(sites.filter(|it| it.f == F::Renew && it.is_request && it.is_in_first_tenure))
+        let renewal_requests = |trial: &Trial| {
+            let mut sites = Paths::default().explore(self.space, trial);
+            sites.retain(|site| site.f == F::Renew && site.is_request && site.is_in_first_tenure);
+            sites
         };
-        let Some(write) = requests(long).pop() else { return Vec::new() };
+        let Some(write) = renewal_requests(long).pop() else { return Vec::new() };
         // The next renewal is due one period after this one has timed out.
         let due_ns = long[Knob::Timeout].low + nanos(period);
-        let delays = [12, 6].map(|divisor| (due_ns - long[Knob::Lease].low / divisor) / MS * MS);
-        let late =
-            self.trials(long, delays.into_iter().filter(|ns| *ns > 0).map(|ns| self.delay(&write, ns)));
-        let cut = |site: &Site| self.cut(site, self.sizes.past_all);
-        late.iter().flat_map(|trial| self.trials(trial, requests(trial).iter().map(cut))).collect()
+        let lease_ns = long[Knob::Lease].low;
+        let delays_ns = [lease_ns / 12, lease_ns / 6].map(|early_ns| (due_ns - early_ns) / MS * MS);
+        let delays = delays_ns.into_iter().filter(|ns| *ns > 0).map(|ns| self.delay(&write, ns));
+        let mut trials = Vec::new();
+        for late in self.trials(long, delays) {
+            let sites = renewal_requests(&late);
+            trials.extend(self.trials(&late, sites.iter().map(|site| self.cut(site, self.sizes.past_all))));
+        }
+        trials
     }
 
     /// Returns a fault that cuts the client off from all servers at a message.
     fn cut(&self, site: &Site, ns: i64) -> Fault {
-        fault(FaultKind::Cut { to: self.servers(site).1, both_ways: true }, client(), &site.when, ns)
+        let (_, servers) = self.servers(site);
+        fault(FaultKind::Cut { to: servers, both_ways: true }, client(), &site.when, ns)
     }
 
     /// Returns `base` with a brief delay of each message that the first holder exchanges in an operation.
     fn with_each_delayed(&self, base: &Trial, f: F) -> Vec<Trial> {
         let sites = Paths::default().explore(self.space, base);
-        let own = sites.iter().filter(|it| it.f == f && it.is_in_first_tenure);
+        let own = sites.iter().filter(|site| site.f == f && site.is_in_first_tenure);
         self.trials(base, own.map(|site| self.delay(site, self.sizes.within_timeout)))
     }
 
@@ -207,12 +217,11 @@ impl Planner<'_> {
 
     /// Returns a cut that ends at each later attempt of the operation that it interrupts, so that its last resort runs.
     fn longer_cuts(&self, opening: &Trial, sites: &[Site]) -> Vec<Trial> {
-        let is_retried = sites.iter().any(|it| it.is_retry && it.is_request);
-        let Some(cut) =
-            opening.faults.first().filter(|fault| is_retried && matches!(fault.what, FaultKind::Cut { .. }))
-        else {
+        let Some(cut) = opening.faults.first() else { return Vec::new() };
+        let is_retried = sites.iter().any(|site| site.is_retry && site.is_request);
+        if !is_retried || !matches!(cut.what, FaultKind::Cut { .. }) {
             return Vec::new();
-        };
+        }
         let lasting = |retries| {
             let lasts_ns = Some(self.sizes.past_timeout + retries * opening[Knob::Timeout].low);
             Trial { faults: vec![Fault { lasts_ns, ..cut.clone() }], ..opening.clone() }
@@ -220,15 +229,17 @@ impl Planner<'_> {
         (1..RETRIES_MAX).map(lasting).collect()
     }
 
-    /// Returns `base` with each of the faults that the hunt may inject.
+    /// Returns one trial for each of the faults that the hunt may inject, which adds it to those of `base`.
     fn trials(&self, base: &Trial, faults: impl IntoIterator<Item = Fault>) -> Vec<Trial> {
         let with = |fault| Trial { faults: [&base.faults[..], &[fault]].concat(), ..base.clone() };
-        let is_allowed =
-            |it: &Fault| base.faults.len() < self.model.max_faults && self.model.allows(it, self.space.row);
+        let is_allowed = |fault: &Fault| {
+            base.faults.len() < self.model.max_faults && self.model.allows(fault, self.space.row)
+        };
         distinct(faults).into_iter().filter(is_allowed).map(with).collect()
     }
 
-    /// Returns the faults at a message. Crashes and pauses are tried only `alone`.
+    /// Returns the faults to try at a message. `alone` is `false` for the second fault of a pair, which gets fewer
+    /// sizes and is never a crash or a pause.
     fn faults(&self, site: &Site, alone: bool) -> Vec<Fault> {
         let Sizes { within_timeout, past_timeout, past_lease, past_all, lost } = self.sizes;
         let (server, servers) = self.servers(site);
@@ -260,25 +271,29 @@ impl Planner<'_> {
         faults
     }
 
-    /// Returns the trials in which a cluster loses power at a commit, and a replica takes over with what it has on disk.
+    /// Returns the trials in which a cluster loses power at a commit, and a replica takes over with what it has on
+    /// disk.
     fn blackouts(&self, load: &Trial, site: &Site) -> Vec<Trial> {
         let (server, servers) = self.servers(site);
         if site.is_request || !site.is_settled_commit || server == servers {
             return Vec::new();
         }
         let power_off = |target, ns| fault(FaultKind::PowerOff, target, &site.when, ns);
-        let first = self.trials(load, [power_off(server, self.sizes.past_all)]);
-        let both = first
-            .iter()
-            .flat_map(|trial| self.trials(trial, [power_off(servers.clone(), self.sizes.within_timeout)]));
-        both.flat_map(|trial| (0..BLACKOUT_SEEDS).map(move |seed| Trial { seed, ..trial.clone() })).collect()
+        let mut trials = Vec::new();
+        // The server that has responded stays down, and the others return soon.
+        for first in self.trials(load, [power_off(server, self.sizes.past_all)]) {
+            for both in self.trials(&first, [power_off(servers.clone(), self.sizes.within_timeout)]) {
+                trials.extend((0..BLACKOUT_SEEDS).map(|seed| Trial { seed, ..both.clone() }));
+            }
+        }
+        trials
     }
 
     /// Returns the first faults of the pairs. A lost message leads to a retry, and a stopped holder to a takeover.
     fn openings(&self, sites: &[Site]) -> Vec<Fault> {
         let Sizes { past_timeout, past_all, .. } = self.sizes;
         let mut faults = Vec::new();
-        for site in sites.iter().filter(|it| it.is_in_first_tenure) {
+        for site in sites.iter().filter(|site| site.is_in_first_tenure) {
             faults.push(self.cut(site, past_timeout));
             // Unlike a cut, this lets a retry through, and the original stays lost until the lease is over.
             faults.extend(site.is_request.then(|| self.delay(site, past_all)));
@@ -286,14 +301,15 @@ impl Planner<'_> {
         [FaultKind::Kill, PAUSE].map(|what| at_work(what, past_all)).into_iter().chain(faults).collect()
     }
 
-    /// Returns the server of a message, and all servers of its cluster. A role also fits other seeds.
+    /// Returns the server of a message, and all servers of its cluster. Outside a cluster, both are the same node.
+    ///
+    /// A cluster's server is named by its role, which also fits other seeds.
     fn servers(&self, site: &Site) -> (Target, Target) {
         let node = Target::Node(site.server.clone());
         let Some((group, series)) = self.scene.node(&site.server) else { return (node.clone(), node) };
-        let role = group.all.filter(|_| series.name != site.server && group.nodes.first() == Some(&series));
-        match role.map(|it| it.name.to_owned()) {
-            Some(role) => (Target::Role(role.clone()), Target::Some { role, share: Share::All }),
-            None => (node.clone(), node),
-        }
+        let is_in_cluster = series.name != site.server && group.nodes.first() == Some(&series);
+        let Some(role) = group.all.filter(|_| is_in_cluster) else { return (node.clone(), node) };
+        let role = role.name.to_owned();
+        (Target::Role(role.clone()), Target::Some { role, share: Share::All })
     }
 }

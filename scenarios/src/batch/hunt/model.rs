@@ -43,13 +43,16 @@ impl Allowance {
     }
 }
 
+/// The limits that a [`Request`] puts on the faults of a hunt.
 #[derive(Clone, Debug)]
 pub(super) struct FaultModel {
     /// The allowed kinds, in table order.
     pub kinds: Vec<&'static FaultKindInfo>,
     /// The kinds that the lock's system has, whether they are allowed or not.
     known: Vec<&'static FaultKindInfo>,
+    /// Whether faults may target the ledger's node.
     pub targets_resource: bool,
+    /// The limit on the faults of one run.
     pub max_faults: usize,
 }
 
@@ -58,15 +61,16 @@ pub(super) fn resource() -> Target {
     Target::Node(ledger::AIMS.nodes[0].name.to_owned())
 }
 
+/// Returns `false` for an operator's mistake, such as a flush, which a hunt injects only if the request names it.
 fn is_routine(kind: &FaultKindInfo) -> bool {
-    kinds::of_system(&kind.what).is_none_or(|it| it.is_routine)
+    kinds::of_system(&kind.what).is_none_or(|system_fault| system_fault.is_routine)
 }
 
 impl FaultModel {
     pub fn new(request: &Request, row: Row) -> Result<FaultModel, HuntError> {
         if let Some(name) = request.faults.iter().find(|name| kinds::named(name).is_none()) {
             let nearest = did_you_mean(name, kinds::all().map(|kind| kind.name));
-            let nearest = nearest.map(|it| format!(": {it}")).unwrap_or_default();
+            let nearest = nearest.map(|suggestion| format!(": {suggestion}")).unwrap_or_default();
             let hint = "`fencepost list faults` shows all kinds";
             return Err(HuntError::Invalid(format!("there is no fault `{name}`{nearest}\n{hint}")));
         }
@@ -75,13 +79,14 @@ impl FaultModel {
         }
         let is_named = |kind: &FaultKindInfo| request.faults.iter().any(|name| name == kind.name);
         let is_of_lock = |kind: &FaultKindInfo| {
-            kinds::of_system(&kind.what).is_none_or(|it| (it.is_of)(row.lock.family.aims))
+            kinds::of_system(&kind.what).is_none_or(|system_fault| (system_fault.is_of)(row.lock.family.aims))
         };
         let is_allowed = |kind: &FaultKindInfo| match Allowance::needed_by(kind) {
             Some(allowance) => request.allow.contains(&allowance),
             None => request.faults.is_empty() && is_routine(kind),
         };
-        // Another system's fault stays in the model only if it was named, so that the report says that it had no target.
+        // Another system's fault stays in the model only if it was named, so that the report says that it had no
+        // target.
         let known: Vec<_> = kinds::all().filter(|kind| is_of_lock(kind) || is_named(kind)).collect();
         Ok(FaultModel {
             kinds: known.iter().copied().filter(|kind| is_named(kind) || is_allowed(kind)).collect(),
@@ -97,7 +102,7 @@ impl FaultModel {
     }
 
     pub fn has(&self, kind: &FaultKindInfo) -> bool {
-        self.kinds.iter().any(|it| it.name == kind.name)
+        self.kinds.iter().any(|allowed| allowed.name == kind.name)
     }
 
     /// Returns `true` if a scenario's fault is within the model and can fire in the row.

@@ -65,9 +65,11 @@ fn intruder(finding: &Finding, entries: &[Entry]) -> Option<OpId> {
 
 /// Returns `true` if the older holder reported a renewal that the service did not execute.
 fn has_unconfirmed_renewal(finding: &Finding, entries: &[Entry]) -> bool {
-    let is_executed =
-        |op| entries.iter().any(|it| matches!(&it.event, Event::Renew(tenure) if tenure.by.op == Some(op)));
-    entries.iter().any(|it| {
-        matches!(&it.event, Event::Ok(op) if op.f == F::Renew && op.hold == finding.older && !is_executed(op.op))
+    let is_executed = |op| {
+        entries.iter().any(|entry| matches!(&entry.event, Event::Renew(tenure) if tenure.by.op == Some(op)))
+    };
+    entries.iter().any(|entry| match &entry.event {
+        Event::Ok(op) => op.f == F::Renew && op.hold == finding.older && !is_executed(op.op),
+        _ => false,
     })
 }

@@ -71,7 +71,8 @@ impl Property {
 pub(crate) struct Observation {
     /// The first violation of each group.
     pub violations: Vec<Violation>,
-    /// The violations of mutual exclusion, whatever the hunt's property. They have had no control, and so have no nature.
+    /// The violations of mutual exclusion, whatever the hunt's property. They have had no control, and so have no
+    /// nature.
     pub overlaps: Vec<Violation>,
     /// The time from a holder's grant to that of a rival, if a flaw let one in while the holder's lease seemed valid.
     pub overtaken_after_ns: Option<u64>,
@@ -86,13 +87,14 @@ pub(crate) struct Observation {
 }
 
 impl Observation {
+    /// Returns the violation in a group. A group without a nature matches any.
     pub fn violation(&self, (anomaly, cause, nature): Group<'_>) -> Option<&Violation> {
-        self.violations.iter().find(|it| it.group() == (anomaly, cause, nature.or(it.nature)))
+        self.violations.iter().find(|found| found.group() == (anomaly, cause, nature.or(found.nature)))
     }
 
     /// Returns `true` if a token did not exceed all earlier ones.
     pub(super) fn breaks_tokens(&self) -> bool {
-        self.result.as_ref().is_some_and(|it| it.analysis.contract.tokens == Line::Broken)
+        self.result.as_ref().is_some_and(|result| result.analysis.contract.tokens == Line::Broken)
     }
 
     /// Returns `true` if the run has a violation with the same anomaly and cause.
@@ -115,6 +117,7 @@ impl Hunt {
     /// Runs a trial like [`observe`](Self::observe), but skips its end if that cannot reveal a violation.
     pub(super) fn screen(&self, trial: &Trial, stop: Stop) -> Option<Observation> {
         let config = self.space.config(trial);
+        // The data cannot change after the last write, unless a fault can reach the node that stores it.
         let is_ledger_safe = config.data() == DataPlacement::Elsewhere && !self.model.targets_resource;
         if self.property == Property::Data && is_ledger_safe {
             let observation = self.observe_with(runner::simulate_writes, &config, stop)?;
@@ -129,15 +132,21 @@ impl Hunt {
     /// Returns the anomaly and cause of each violation of the hunt's property in one run of any scenario.
     pub fn violations(&self, config: &RunConfig) -> Vec<(&'static str, String)> {
         let violations = self.observe_alone(config, None).into_iter().flat_map(|run| run.violations);
-        violations.map(|it| (it.anomaly, it.cause)).collect()
+        violations.map(|violation| (violation.anomaly, violation.cause)).collect()
     }
 
+    /// Runs a configuration and its controls. A hunt for defects then leaves out the inherent violations.
     pub(crate) fn observe_config(&self, config: &RunConfig, stop: Stop) -> Option<Observation> {
         let mut observation = self.observe_alone(config, stop)?;
         self.control(config, &mut observation, stop)?;
         let count = observation.violations.len();
-        observation.violations.retain(|it| !self.defects_only || it.nature != Some(Nature::Inherent));
+        observation.violations.retain(|violation| self.reports(violation));
         Some(Observation { has_omitted: observation.violations.len() < count, ..observation })
+    }
+
+    /// Returns `false` for an inherent violation in a hunt for defects.
+    fn reports(&self, violation: &Violation) -> bool {
+        !self.defects_only || violation.nature != Some(Nature::Inherent)
     }
 
     /// Runs a configuration without its controls.
@@ -145,6 +154,7 @@ impl Hunt {
         self.observe_with(runner::simulate, config, stop)
     }
 
+    /// Simulates and checks a run. A panic or a contradictory history becomes a violation, so that the hunt reports it.
     fn observe_with(
         &self,
         simulate: fn(&RunConfig, Stop) -> RunOutput,
@@ -161,6 +171,7 @@ impl Hunt {
         }
     }
 
+    /// Collects the violations in a run's history. Returns `Ok(None)` if the check was cancelled.
     fn check(
         &self,
         config: &RunConfig,
@@ -177,8 +188,9 @@ impl Hunt {
             nature: Some(nature::of_promise(run.config, run.entries, promise)),
             ..breach(promise)
         };
-        let (mut violations, mut is_tested, overlaps) = (Vec::new(), false, overlaps(run));
-        for property in Property::ALL.iter().filter(|it| self.property.includes(**it)) {
+        let overlaps = overlaps(run);
+        let (mut violations, mut is_tested) = (Vec::new(), false);
+        for property in Property::ALL.iter().filter(|property| self.property.includes(**property)) {
             let (found, could_find) = match property {
                 Property::Data => (corruptions(run), analysis.data_known && counts.writes_applied > 0),
                 Property::Exclusion => (overlaps.clone(), counts.grants > 1),
@@ -194,16 +206,16 @@ impl Hunt {
         }
         // A service keeps its guarantees easily if no client ever gets to use the lock.
         is_tested &= self.property != Property::Any || counts.writes_applied > 0;
-        let is_reported = |it: &Violation| !self.defects_only || it.nature != Some(Nature::Inherent);
         // A violation stands however the run ended. Its absence counts only if the run exercised the property
         // and was not ended early by the time limit.
-        let is_decided = violations.iter().any(is_reported) || is_tested && !result.is_cut_off();
+        let is_decided =
+            violations.iter().any(|violation| self.reports(violation)) || is_tested && !result.is_cut_off();
         let is_judged = is_decided && result.struck.contains(&true);
         let has_lost_lock = || Availability::of(&output.header, &output.entries, 0).locks_lost > 0;
         Ok(Some(Observation {
             violations,
             has_victim: !overlaps.is_empty() || !analysis.contract.broken().is_empty() && has_lost_lock(),
-            overlaps: overlaps.into_iter().map(|it| Violation { nature: None, ..it }).collect(),
+            overlaps: overlaps.into_iter().map(|overlap| Violation { nature: None, ..overlap }).collect(),
             overtaken_after_ns: overtaken_after_ns(run),
             is_judged,
             has_omitted: false,

@@ -1,7 +1,8 @@
-//! The paths that operations take through a client's code, as the messages that they exchange.
+//! Selects the messages of a run at which faults are worth placing.
 //!
-//! Clients are interchangeable, and so are the polls of a waiter and the servers of a quorum. Only the first operation
-//! on each path therefore counts, and only some of its messages.
+//! A run has many operations, but they take few distinct *paths* through the client's code. Clients are
+//! interchangeable, and so are the polls of a waiter and the servers of a quorum. Only the first operation on each path
+//! therefore counts, and only some of its messages.
 
 use fencepost_checker::history::{EndCause, Entry, Event, F, OpId};
 use fencepost_models::harness::messages::run_listing_messages;
@@ -51,14 +52,16 @@ struct Path {
     requests: usize,
     /// The fault's trigger, if it fired at one of this operation's messages.
     interrupted_at: Option<Trigger>,
-    /// The fault, if the operation is the renewal after one that it interrupted. A delay and a cut can look alike to the
-    /// client, but differ in whether the lease was extended.
+    /// The fault, if the operation is the renewal after one that it interrupted. A delay and a cut can look alike to
+    /// the client, but differ in whether the lease was extended.
     resumes_after: Option<Fault>,
 }
 
 /// The paths that earlier runs took.
 #[derive(Default)]
-pub(super) struct Paths(Vec<Path>);
+pub(super) struct Paths {
+    seen: Vec<Path>,
+}
 
 impl Paths {
     /// Runs a trial, and returns the messages of the operations that took a new path. If the trial has a fault, only
@@ -68,30 +71,33 @@ impl Paths {
         let Ok((output, messages)) = panic::caught(|| run_listing_messages(&space.config(trial))) else {
             return Vec::new();
         };
-        let fault = output.entries.iter().find(|it| matches!(it.event, Event::Nemesis(_)));
-        let (fault_ns, when) =
-            (fault.map(|entry| entry.time_ns), trial.faults.first().map(|fault| &fault.when));
+        let fault = trial.faults.first();
+        let fired = output.entries.iter().find(|entry| matches!(entry.event, Event::Nemesis(_)));
+        let fired_ns = fired.map(|entry| entry.time_ns);
         let mut operations = by_operation(&messages);
-        let (mut sites, mut interrupted_renewal) = (Vec::new(), None);
+        let mut sites = Vec::new();
+        // The fault, if it interrupted the latest renewal.
+        let mut interrupted_renewal = None;
         let mut has_released = false;
         for (op, mut path) in completed(&output.entries, space.longest_timer_ns().unsigned_abs()) {
             let is_in_first_tenure = !has_released;
             has_released |= path.f == F::Release;
             let mut own = operations.remove(&op).unwrap_or_default();
-            path.interrupted_at =
-                when.filter(|when| own.iter().any(|(trigger, _)| trigger == *when)).cloned();
+            let interruption = fault.filter(|fault| own.iter().any(|(trigger, _)| *trigger == fault.when));
+            path.interrupted_at = interruption.map(|fault| fault.when.clone());
             if path.f == F::Renew {
                 path.is_needed_renewal = trial[Knob::Work].low > trial[Knob::Lease].low;
-                let fault = trial.faults.first().filter(|_| path.interrupted_at.is_some());
-                path.resumes_after = std::mem::replace(&mut interrupted_renewal, fault.cloned());
+                path.resumes_after = std::mem::replace(&mut interrupted_renewal, interruption.cloned());
             }
-            let ends = [own.first(), own.last()].map(|end| end.map(|(_, message)| message.server));
+            // The first and the last server stand for all servers of a quorum.
+            let outer_servers = [own.first(), own.last()].map(|end| end.map(|(_, message)| message.server));
             own.retain(|(_, message)| {
-                Some(message.time_ns) > fault_ns && ends.contains(&Some(message.server))
+                fired_ns.is_none_or(|ns| message.time_ns > ns)
+                    && outer_servers.contains(&Some(message.server))
             });
             let requests = own.iter().filter(|(_, message)| message.is_request).count();
             path.requests = requests.min(FIRST_EXCHANGES + LAST_EXCHANGES + 1);
-            if own.is_empty() || self.0.contains(&path) {
+            if own.is_empty() || self.seen.contains(&path) {
                 continue;
             }
             let mut sent = 0;
@@ -110,7 +116,7 @@ impl Paths {
                     });
                 }
             }
-            self.0.push(path);
+            self.seen.push(path);
         }
         sites
     }
@@ -119,12 +125,13 @@ impl Paths {
 /// Returns the duration of a job whose release begins as its first renewal does, judging by a run of longer jobs.
 pub(super) fn work_until_renewal_ns(space: &Space, long: &Trial) -> Option<i64> {
     let entries = panic::caught(|| run_compact(&space.config(long)).entries).ok()?;
-    let first = |f| entries.iter().find(|it| matches!(&it.event, Event::Invoke(op) if op.f == f));
+    let first = |f| entries.iter().find(|entry| matches!(&entry.event, Event::Invoke(op) if op.f == f));
     let early_ns = first(F::Release)?.time_ns.checked_sub(first(F::Renew)?.time_ns)?;
     Some(long[Knob::Work].low - i64::try_from(early_ns).ok()?).filter(|ns| *ns > 0)
 }
 
-/// Returns the operations in order of completion, with what the history shows of their paths.
+/// Returns the operations in order of completion, with what the history shows of their paths. The service counts as
+/// settled from `settled_ns` on.
 fn completed(entries: &[Entry], settled_ns: u64) -> Vec<(OpId, Path)> {
     let (mut previous_end, mut follows_commit, mut paths) = (None, false, Vec::new());
     for entry in entries {

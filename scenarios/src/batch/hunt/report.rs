@@ -1,5 +1,5 @@
-//! The result of a hunt, which is also its checkpoint. `docs/schemas/hunt.schema.json` describes the JSON form, in which
-//! fields are added, never renamed or reused.
+//! The result of a hunt, which is also its checkpoint. `docs/schemas/hunt.schema.json` describes the JSON form, in
+//! which fields are added, never renamed or reused.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +50,8 @@ pub struct Report {
     pub next_trial: Option<u64>,
     /// The runs and faults that were tried.
     pub coverage: Coverage,
-    /// One finding per anomaly, cause and nature: first the client's defects, then other defects, each in order of discovery.
+    /// One finding per anomaly, cause and nature: first the client's defects, then other defects, each in order of
+    /// discovery.
     pub findings: Vec<Finding>,
 }
 
@@ -184,7 +185,7 @@ impl Report {
 
     /// Returns the revision of the models that ran the hunt, or `None` if it is the current one.
     pub fn other_revision(&self) -> Option<u32> {
-        Some(self.model_revision).filter(|it| *it != MODEL_REVISION)
+        Some(self.model_revision).filter(|revision| *revision != MODEL_REVISION)
     }
 
     /// Returns the exit status.
@@ -193,7 +194,8 @@ impl Report {
     }
 
     fn result(&self) -> SearchResult {
-        let internal_errors = self.findings.iter().filter(|it| it.counterexample.error.is_some()).count();
+        let internal_errors =
+            self.findings.iter().filter(|finding| finding.counterexample.error.is_some()).count();
         SearchResult {
             is_complete: self.complete,
             violations: self.findings.len() - internal_errors,
@@ -225,9 +227,9 @@ impl Report {
 
     pub(super) fn sort_findings(&mut self) {
         // A defect that names its culprit says more than the guarantee that it breaks.
-        let rank = |it: &Finding| {
-            let is_unblamed = it.nature == Some(Nature::Defect) && !it.blames_client();
-            (it.nature == Some(Nature::Inherent), is_unblamed, it.first_trial)
+        let rank = |finding: &Finding| {
+            let is_unblamed = finding.nature == Some(Nature::Defect) && !finding.blames_client();
+            (finding.nature == Some(Nature::Inherent), is_unblamed, finding.first_trial)
         };
         self.findings.sort_by(|a, b| (rank(a), a.group()).cmp(&(rank(b), b.group())));
     }

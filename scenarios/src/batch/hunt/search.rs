@@ -130,12 +130,14 @@ impl Hunt {
         true
     }
 
+    /// Adds the runs of one trial to the report. The first is the trial itself, and the others are its variations.
     fn record(&self, report: &mut Report, number: u64, runs: &[(Trial, Observation)]) {
         report.next_trial = Some(number + 1);
         report.coverage.trials += 1;
         if self.placement(number).is_some() {
             report.coverage.placements_tried += 1;
-            report.coverage.placements_judged += u64::from(runs[0].1.is_judged);
+            let (_, placed) = &runs[0];
+            report.coverage.placements_judged += u64::from(placed.is_judged);
         }
         for (trial, observation) in runs {
             report.coverage.add(trial, observation);
@@ -147,7 +149,9 @@ impl Hunt {
         for violation in &observation.violations {
             let origin = Origin { shared: violation.is_shared, faults: trial.faults.len(), trial: number };
             let as_found = || self.counterexample(trial, violation.group(), false);
-            if let Some(finding) = report.findings.iter_mut().find(|it| it.group() == violation.group()) {
+            if let Some(finding) =
+                report.findings.iter_mut().find(|finding| finding.group() == violation.group())
+            {
                 finding.runs += 1;
                 // A minimum does not depend on the order of the trials, so merged shards select the same run
                 // as a single hunt.
@@ -174,7 +178,7 @@ impl Hunt {
     /// Returns `false` if the reduction was interrupted.
     fn shrink_all(&self, report: &mut Report, pool: &ThreadPool, stop: Stop) -> bool {
         let pending: Vec<&mut Finding> =
-            report.findings.iter_mut().filter(|it| !it.counterexample.shrunk).collect();
+            report.findings.iter_mut().filter(|finding| !finding.counterexample.shrunk).collect();
         let shrunk = in_order(pool, &pending, |finding| {
             // The origin holds only the trial's number. Exploring it again repeats the same variations, of
             // which the last is the failing run.
@@ -214,6 +218,7 @@ pub(crate) fn in_order<T: Sync, R: Send>(
     let each: Vec<Vec<_>> = pool.broadcast(|_| std::iter::from_fn(&take).collect());
     let mut results: Vec<_> = each.into_iter().flatten().collect();
     results.sort_by_key(|(index, _)| *index);
+    // A thread stops at its first `None`, which leaves a gap in the indices.
     results
         .into_iter()
         .zip(0..)

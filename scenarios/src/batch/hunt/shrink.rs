@@ -28,8 +28,8 @@ const ROUND_MS: [i64; 18] = [
 impl Hunt {
     /// Returns a simpler trial with a violation in `group`, or `None` if the reduction was cancelled.
     pub(crate) fn shrink(&self, trial: Trial, group: Group<'_>, stop: Stop) -> Option<Trial> {
-        let may_be_shared =
-            self.observe(&trial, stop)?.violation(group).is_none_or(|violation| violation.is_shared);
+        let run = self.observe(&trial, stop)?;
+        let may_be_shared = run.violation(group).is_none_or(|violation| violation.is_shared);
         let mut shrinker =
             Shrinker { hunt: self, group, may_be_shared, stop, tried: vec![trial.clone()], best: trial };
         loop {
@@ -58,6 +58,7 @@ struct Shrinker<'a> {
 }
 
 impl Shrinker<'_> {
+    /// Tries each kind of simplification once, those that remove the most first. Returns `None` if it was cancelled.
     fn pass(&mut self) -> Option<()> {
         let Hunt { space, model, .. } = self.hunt;
         let with = |trial: &Trial, knob, value| edited(trial, |trial| space.set(trial, knob, value));
@@ -71,9 +72,11 @@ impl Shrinker<'_> {
         self.reduce(STRUCTURAL_SEEDS, |best| Vec::from_iter(earlier(best)))?;
         for knob in [Knob::Jobs, Knob::Clients] {
             self.reduce(STRUCTURAL_SEEDS, |best| {
-                let all = fewer(best[knob].low).map(|count| with(best, knob, Span::exactly(count)));
-                all.filter(|trial| trial != best && trial[Knob::Clients].low >= trial.clients_needed())
-                    .collect()
+                let mut all =
+                    Vec::from_iter(fewer(best[knob].low).map(|count| with(best, knob, Span::exactly(count))));
+                // A fault can name a client, which must still exist.
+                all.retain(|trial| trial != best && trial[Knob::Clients].low >= trial.clients_needed());
+                all
             })?;
         }
         for knob in [Knob::GiveUpAfter, Knob::Latency, Knob::Timeout, Knob::Lease, Knob::Work, Knob::Retry] {
@@ -89,10 +92,10 @@ impl Shrinker<'_> {
         for index in 0..self.best.faults.len() {
             for simplify in [basic, plainer, sooner, shorter, smaller] {
                 self.reduce(1, |best| {
+                    // A fault must not leave the fault model. One from another scenario may already be outside it.
                     let is_allowed = |fault: &Fault| model.has(kinds::of(&fault.what));
-                    let faults = simplify(&best.faults[index])
-                        .into_iter()
-                        .filter(|fault| is_allowed(fault) || !is_allowed(&best.faults[index]));
+                    let old = &best.faults[index];
+                    let faults = simplify(old).into_iter().filter(|new| is_allowed(new) || !is_allowed(old));
                     faults.map(|fault| edited(best, |trial| trial.faults[index] = fault)).collect()
                 })?;
             }
@@ -100,23 +103,20 @@ impl Shrinker<'_> {
         Some(())
     }
 
-    /// Moves to the first failing candidate for as long as there is one.
+    /// Moves to the first failing candidate for as long as there is one. Each is tried in `seeds` seeds, its own first.
     fn reduce(&mut self, seeds: u64, candidates: impl Fn(&Trial) -> Vec<Trial>) -> Option<()> {
         'simpler: loop {
             for candidate in candidates(&self.best) {
-                for seed in
-                    [candidate.seed].into_iter().chain((1..seeds).map(|step| (candidate.seed + step) % SEEDS))
-                {
+                let other_seeds = (1..seeds).map(|step| (candidate.seed + step) % SEEDS);
+                for seed in [candidate.seed].into_iter().chain(other_seeds) {
                     let trial = Trial { seed, ..candidate.clone() };
                     if self.tried.len() >= RUNS_MAX || self.tried.contains(&trial) {
                         continue;
                     }
                     self.tried.push(trial.clone());
                     let run = self.hunt.observe(&trial, self.stop)?;
-                    if run
-                        .violation(self.group)
-                        .is_some_and(|violation| self.may_be_shared || !violation.is_shared)
-                    {
+                    let violation = run.violation(self.group);
+                    if violation.is_some_and(|violation| self.may_be_shared || !violation.is_shared) {
                         self.best = trial;
                         continue 'simpler;
                     }
@@ -133,6 +133,7 @@ fn edited<T: Clone>(value: &T, edit: impl FnOnce(&mut T)) -> T {
     value
 }
 
+/// Returns smaller positive counts, the smallest first.
 fn fewer(count: i64) -> impl Iterator<Item = i64> {
     [1, count / 2, count - 1].into_iter().filter(move |smaller| (1..count).contains(smaller))
 }
@@ -147,7 +148,8 @@ fn occurrence(trigger: &mut Trigger) -> Option<&mut i64> {
 /// Moves all faults together, so that the earliest fires at the first occurrence of its trigger.
 fn earlier(trial: &Trial) -> Option<Trial> {
     let mut trial = trial.clone();
-    let all: Vec<&mut i64> = trial.faults.iter_mut().filter_map(|it| occurrence(&mut it.when)).collect();
+    let all: Vec<&mut i64> =
+        trial.faults.iter_mut().filter_map(|fault| occurrence(&mut fault.when)).collect();
     let by = all.iter().map(|nth| **nth - 1).min().filter(|by| *by > 0)?;
     all.into_iter().for_each(|nth| *nth -= by);
     Some(trial)
@@ -157,6 +159,7 @@ fn earlier(trial: &Trial) -> Option<Trial> {
 fn rounder(ns: i64) -> Vec<i64> {
     let size = ns.abs();
     let below = ROUND_MS.partition_point(|ms| ms * MS < size);
+    // A long step comes before a short one, so that a duration that does not matter shrinks in few runs.
     let steps = [below.checked_sub(4), below.checked_sub(1)].into_iter().flatten();
     let mut all: Vec<i64> = steps.map(|index| ROUND_MS[index] * MS).collect();
     if size > 0 && ROUND_MS.iter().all(|ms| ms * MS != size) {
@@ -170,6 +173,7 @@ fn rounder(ns: i64) -> Vec<i64> {
     all.into_iter().map(|rounded| rounded * ns.signum()).collect()
 }
 
+/// Returns the values to try in place of a duration or a range of them, beginning with the `usual` one.
 fn simpler_values(knob: Knob, value: Span, usual: Span) -> Vec<Span> {
     let Span { low, high } = value;
     let mut all = vec![usual];
@@ -210,7 +214,7 @@ fn basic(fault: &Fault) -> Vec<Fault> {
 
 /// Returns the fault with fewer victims or in its plainest form.
 fn plainer(fault: &Fault) -> Vec<Fault> {
-    let mut all = vec![edited(fault, |it| match &mut it.what {
+    let mut all = vec![edited(fault, |plain| match &mut plain.what {
         FaultKind::Pause { cause } => *cause = PauseCause::Gc,
         FaultKind::Cut { both_ways, .. } => *both_ways = true,
         _ => {}
@@ -227,6 +231,7 @@ fn plainer(fault: &Fault) -> Vec<Fault> {
     all
 }
 
+/// Returns the fault at an earlier occurrence of its trigger, or after a rounder delay.
 fn sooner(fault: &Fault) -> Vec<Fault> {
     let triggers: Vec<Trigger> = match &fault.when {
         Trigger::Time { ns } => rounder(*ns).into_iter().map(|ns| Trigger::Time { ns }).collect(),
@@ -242,6 +247,7 @@ fn sooner(fault: &Fault) -> Vec<Fault> {
     triggers.into_iter().map(|when| Fault { when, ..fault.clone() }).collect()
 }
 
+/// Returns the fault with a shorter or rounder duration.
 fn shorter(fault: &Fault) -> Vec<Fault> {
     fault
         .lasts_ns

@@ -1,4 +1,7 @@
 //! The parameters of a hunt: the fixed values, the starting values, and the time scales that follow from them.
+//!
+//! A [`Space`] turns a trial into the configuration of a run. Faults are sized to its *thresholds*: the timeout, the
+//! lease and the service's own timers, at each of which the lock can behave differently.
 
 use std::collections::BTreeMap;
 
@@ -33,8 +36,10 @@ const START_MAX: i64 = 24 * 3_600 * SECOND;
 /// The least ratio of a varied lease or timeout to the latency of one message or fsync.
 pub(super) const DELAYS_PER_WAIT: i64 = 33;
 
+/// The name of the parameter that limits the simulated time of a run.
 pub(super) const LIMIT: &str = "limit";
 
+/// The parameters of one hunt.
 #[derive(Clone, Debug)]
 pub(super) struct Space {
     pub row: Row,
@@ -42,16 +47,20 @@ pub(super) struct Space {
     pub written: BTreeMap<String, String>,
     /// Those of them that every run shares.
     pub shared: Vec<Parameter>,
+    /// The parameters that the search must not vary.
     pub fixed: Vec<Knob>,
+    /// The time limit from `--set`, or `None` if each trial gets its own.
     fixed_limit_ns: Option<i64>,
     /// The lock as a history declares it, if the hunt judges liveness.
     watched: Option<Lock>,
     /// The scenario with only the shared parameters, and its configuration for each of the [`SEEDS`].
     base: Scenario,
     configs: Vec<RunConfig>,
+    /// The trial without faults for each of the [`SEEDS`].
     baselines: Vec<Trial>,
     /// The service's own timers, such as a failure detection timeout or a lock-delay.
     timers_ns: Vec<i64>,
+    /// The timers that are too long for a fault to outlast, with their durations in nanoseconds.
     ignored_timers: Vec<(&'static str, i64)>,
 }
 
@@ -98,17 +107,19 @@ impl Space {
         if property.includes(Property::Liveness) {
             // The search reports a panic when it meets it.
             let header = panic::caught(|| run_compact(&space.configs[0]).header).ok();
-            space.watched = header.and_then(|it| it.locks.into_iter().next());
+            space.watched = header.and_then(|header| header.locks.into_iter().next());
         }
         Ok(space)
     }
 
+    /// Divides the service's timers into those that faults are sized to outlast, and those that are ignored.
     fn collect_timers(&mut self) {
         let settings = self.row.lock.family.settings.iter();
-        for setting in settings.filter(|it| it.kind == SettingKind::Duration && !it.varies) {
+        for setting in settings.filter(|setting| setting.kind == SettingKind::Duration && !setting.varies) {
             let ns = nanos(self.configs[0].settings.duration(setting));
             // Advice restores the default of an idle timeout in order to disable it.
-            let is_off = self.row.lock.profile().idle_setting == Some(setting) && ns == setting.default.1;
+            let (_, default_ns) = setting.default;
+            let is_off = self.row.lock.profile().idle_setting == Some(setting) && ns == default_ns;
             let is_outlasted = ns <= TIMER_MAX
                 || self.written.contains_key(setting.name) && !is_off
                 || ns <= RUNNING_TIMER_MAX && self.is_running(setting.name);
@@ -122,7 +133,9 @@ impl Space {
 
     /// Returns `true` if shortening a timer changes the history of a fault-free run.
     fn is_running(&self, timer: &str) -> bool {
-        let history = |it: &Scenario| panic::caught(|| run_compact(&it.run_config(self.row, 0)).entries).ok();
+        let history = |scenario: &Scenario| {
+            panic::caught(|| run_compact(&scenario.run_config(self.row, 0)).entries).ok()
+        };
         let mut shortened = self.base.clone();
         shortened.set_to(timer, Span::exactly(SECOND)).is_ok() && history(&shortened) != history(&self.base)
     }
@@ -157,12 +170,14 @@ impl Space {
     /// Paces the retries for a fault that lasts `fault_ns`.
     pub fn pace_retries_for(&self, trial: &mut Trial, fault_ns: i64) {
         let longest = fault_ns.max(trial[Knob::Work].high);
-        let (Span { low, high }, wanted) =
-            (trial[Knob::Retry], (longest / 30).min(trial[Knob::Lease].low / 6));
-        let factor = (wanted / high).max(1);
+        let Span { low, high } = trial[Knob::Retry];
+        // About 30 polls during the longest wait are enough, as long as one lease still has six.
+        let wanted_ns = (longest / 30).min(trial[Knob::Lease].low / 6);
+        let factor = (wanted_ns / high).max(1);
         self.set(trial, Knob::Retry, Span { low: low * factor, high: high * factor });
     }
 
+    /// Returns the run of a trial.
     pub fn config(&self, trial: &Trial) -> RunConfig {
         let mut config = match self.configs.get(trial.seed as usize) {
             Some(base) => trial.applied_to(base),
@@ -180,19 +195,17 @@ impl Space {
         [&[trial[Knob::Timeout].low, trial[Knob::Lease].low][..], &self.timers_ns].concat()
     }
 
-    /// Returns the shortest lease or timeout that leaves room for requests in a healthy system, given its latency and disks.
+    /// Returns the shortest lease or timeout that leaves room for requests in a healthy system, given its latency and
+    /// disks.
     pub fn shortest_wait_ns(&self, trial: &Trial) -> i64 {
         let config = &self.configs[0];
-        let delays = self
-            .row
-            .lock
-            .family
-            .settings
-            .iter()
-            .filter(|setting| setting.kind == SettingKind::Duration && setting.varies);
-        let delays =
-            delays.map(|setting| *config.settings.durations(setting).end()).chain([*config.fsync.end()]);
-        delays.map(nanos).fold(trial[Knob::Latency].high, i64::max).saturating_mul(DELAYS_PER_WAIT)
+        let settings = self.row.lock.family.settings.iter();
+        let delay_settings =
+            settings.filter(|setting| setting.kind == SettingKind::Duration && setting.varies);
+        let delays = delay_settings.map(|setting| *config.settings.durations(setting).end());
+        let slowest_ns =
+            delays.chain([*config.fsync.end()]).map(nanos).fold(trial[Knob::Latency].high, i64::max);
+        slowest_ns.saturating_mul(DELAYS_PER_WAIT)
     }
 
     /// Returns `true` if a setting is a timer that is too long for the hunt to outlast.
@@ -216,8 +229,8 @@ impl Space {
         trial.faults.iter().map(extent_ns).fold(own, i64::saturating_add).min(DURATION_MAX)
     }
 
-    /// Returns a time limit that leaves room for all jobs, all faults and the recovery from them. In a hunt for liveness
-    /// failures it also outlasts the allowance, or a lock that stays stuck would go unjudged.
+    /// Returns a time limit that leaves room for all jobs, all faults and the recovery from them. In a hunt for
+    /// liveness failures it also outlasts the allowance, or a lock that stays stuck would go unjudged.
     fn limit_ns(&self, trial: &Trial, config: &RunConfig) -> i64 {
         const MINUTE: i64 = 60 * SECOND;
         let is_scheduled = self.row.workload.pace == Pace::AtEachTick;
@@ -234,6 +247,7 @@ impl Space {
         self.fixed_limit_ns.unwrap_or((all.min(DURATION_MAX - 1) / MINUTE + 1) * MINUTE)
     }
 
+    /// Returns the names of the parameters that the search varies.
     pub fn varied(&self) -> Vec<String> {
         Knob::ALL
             .iter()
@@ -257,7 +271,9 @@ impl Space {
 /// Returns the predefined parameters that the scenario or an override sets, and that apply to the lock.
 fn given(scenario: &Scenario, row: Row) -> Result<Vec<&Parameter>, HuntError> {
     let mut given = Vec::new();
-    for parameter in scenario.parameters_of(row.lock).iter().filter(|it| it.origin != Origin::Default) {
+    for parameter in
+        scenario.parameters_of(row.lock).iter().filter(|parameter| parameter.origin != Origin::Default)
+    {
         let Some(known) = parameter.known() else { continue };
         let invalid = |why: &str| HuntError::Invalid(format!("{}={}: {why}", known.name, parameter.written));
         if parameter.span.high > START_MAX && Knob::ALL.iter().any(|knob| knob.name() == known.name) {
@@ -270,6 +286,6 @@ fn given(scenario: &Scenario, row: Row) -> Result<Vec<&Parameter>, HuntError> {
             return Err(invalid(&format!("this has no effect on {} ({owners})", row.lock.name)));
         }
     }
-    given.sort_by_key(|it| &it.name);
+    given.sort_by_key(|parameter| &parameter.name);
     Ok(given)
 }

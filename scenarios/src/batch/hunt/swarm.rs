@@ -1,6 +1,9 @@
 //! Swarm search: each run draws its own parameters and a few kinds of fault, and uses only those kinds.
 //!
 //! Independent faults rarely coincide, so most faults are anchored on an earlier one of the same run.
+//!
+//! A trial is identified only by its number, which seeds the draws. Their order and their ranges therefore decide which
+//! trial a number stands for, so a change to either invalidates the checkpoints of earlier builds.
 
 use proptest::prelude::Strategy;
 use proptest::strategy::ValueTree;
@@ -18,6 +21,7 @@ use crate::definition::scenario::Row;
 use crate::execution::liveness::allowance::extent_ns;
 use crate::syntax::quantity::Span;
 
+/// A generator of random trials.
 pub(super) struct Swarm<'a> {
     runner: TestRunner,
     space: &'a Space,
@@ -92,7 +96,7 @@ impl<'a> Swarm<'a> {
 
     /// Picks one of the items that satisfy `is_wanted`, or any item if none does.
     fn prefer<'i, T>(&mut self, items: &'i [T], is_wanted: impl Fn(&T) -> bool) -> &'i T {
-        let wanted: Vec<&T> = items.iter().filter(|it| is_wanted(it)).collect();
+        let wanted: Vec<&T> = items.iter().filter(|candidate| is_wanted(candidate)).collect();
         if wanted.is_empty() { self.pick(items) } else { self.pick::<&T>(&wanted) }
     }
 
@@ -105,6 +109,7 @@ impl<'a> Swarm<'a> {
         self.space.set(&mut self.trial, knob, Span { low, high });
     }
 
+    /// Draws the lease, the timeout, the length of a job, and the numbers of clients and jobs.
     fn vary_load(&mut self) {
         let usual = self.space.baseline(self.trial.seed);
         let (lease, timeout) = (usual[Knob::Lease].low, usual[Knob::Timeout].low);
@@ -128,6 +133,7 @@ impl<'a> Swarm<'a> {
         }
         .max(least_timeout);
         self.set(Knob::Timeout, timeout, timeout);
+        // Longer jobs are fewer, which keeps the runs short.
         let (work, jobs_max) = match self.draw(0..8) {
             0 => (self.percent(lease, 0, 5), 6),
             1..=3 => (self.percent(lease, 10, 40), 4),
@@ -153,14 +159,15 @@ impl<'a> Swarm<'a> {
             let retry = self.trial[Knob::Retry].high;
             self.set(Knob::Retry, retry, retry);
         }
-        // A standby that gives up asks again at once. Over a session's long outage, its abandoned requests would pile up.
+        // A standby that gives up tries again at once. Over a session's long outage, its abandoned requests would pile
+        // up.
         let Row { lock, workload, .. } = self.space.row;
         if self.chance(0.1) && (has_lease(lock) || !workload.elects_leader()) {
             self.set(Knob::GiveUpAfter, 0, 0);
         }
     }
 
-    /// Extends the schedule to `count` faults.
+    /// Extends the schedule to `count` faults, of up to four kinds that are drawn by their weight.
     fn add_faults(&mut self, count: usize) {
         let weighted = self
             .topology
@@ -179,6 +186,8 @@ impl<'a> Swarm<'a> {
         }
     }
 
+    /// Draws a fault of one kind. The latest fault of the trial is usually its anchor, with which it may share its
+    /// victim, its trigger and its duration.
     fn fault(&mut self, kind: &'a Applicable) -> Fault {
         let anchor = self.trial.faults.last().cloned().filter(|_| self.chance(0.7));
         let (victim, forms) = self.victim(kind, anchor.as_ref());
@@ -195,7 +204,7 @@ impl<'a> Swarm<'a> {
             Some(anchor) if !victim.is_client || self.chance(0.5) => self.anchored(anchor),
             _ => self.trigger(victim),
         };
-        let size_ns = match anchor.and_then(|it| it.lasts_ns).filter(|_| self.chance(0.4)) {
+        let size_ns = match anchor.and_then(|anchor| anchor.lasts_ns).filter(|_| self.chance(0.4)) {
             Some(same) => same,
             None => self.size_ns(),
         };
@@ -205,15 +214,17 @@ impl<'a> Swarm<'a> {
     /// Chooses the anchor's victim again, or else a client or a server with equal probability.
     fn victim(&mut self, kind: &'a Applicable, anchor: Option<&Fault>) -> (&'a Victim, &'a [FaultKind]) {
         let victims = &self.topology.victims;
-        let again = anchor.filter(|_| self.chance(0.4));
+        let repeated = anchor.filter(|_| self.chance(0.4));
         let (is_client, is_any) = (self.chance(0.5), self.chance(0.4));
-        let (index, forms) = self.prefer(&kind.victims, |(index, _)| match (again, &victims[*index]) {
-            (Some(anchor), victim) => victim.target == anchor.target,
-            (None, victim) => victim.is_client == is_client && (is_any || victim.is_systematic),
-        });
+        let is_wanted = |victim: &Victim| match repeated {
+            Some(anchor) => victim.target == anchor.target,
+            None => victim.is_client == is_client && (is_any || victim.is_systematic),
+        };
+        let (index, forms) = self.prefer(&kind.victims, |(index, _)| is_wanted(&victims[*index]));
         (&victims[*index], forms)
     }
 
+    /// Draws the size of a fault: below or around one of the thresholds, or around the time that outlasts them all.
     fn size_ns(&mut self) -> i64 {
         let threshold = *self.pick(&self.space.thresholds_ns(&self.trial));
         match self.draw(0..6) {
@@ -224,6 +235,7 @@ impl<'a> Swarm<'a> {
         }
     }
 
+    /// Draws a trigger that does not depend on the other faults.
     fn trigger(&mut self, victim: &Victim) -> Trigger {
         if self.chance(0.15) {
             return Trigger::Time { ns: START_NS };

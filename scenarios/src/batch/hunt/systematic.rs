@@ -1,5 +1,8 @@
-//! The systematic pass: single faults on every role and on both sides of every threshold, and the faults at
-//! [messages](super::messages).
+//! Lists the trials of the systematic pass: single faults on every role and on both sides of every threshold, and the
+//! faults at [messages](super::messages).
+//!
+//! A short hunt runs only a prefix of the list. So each kind of fault has a queue of its own, the most promising trials
+//! first, and the queues are interleaved by their weights.
 
 use fencepost_models::base::aims::EVERYBODY;
 use fencepost_models::internal::targets::{WAITER, WORK};
@@ -20,6 +23,9 @@ use crate::syntax::quantity::Span;
 /// The shares of the faults at messages in any prefix of the pass, on the scale of [`effect::weight`].
 const SINGLES_WEIGHT: usize = 48;
 const PAIRS_WEIGHT: usize = 24;
+
+/// A multiple of every weight, so that the trials of a queue are a whole number of ranks apart.
+const RANK_SCALE: usize = 192;
 
 /// The number of seeds in which a long partition of all nodes is placed.
 const GROUPINGS: usize = 8;
@@ -66,16 +72,23 @@ pub(super) fn trials(space: &Space, topology: &Topology, model: &FaultModel) -> 
     for (weight, mut queue) in [(SINGLES_WEIGHT, singles), (PAIRS_WEIGHT, pairs)] {
         random.shuffle(&mut queue);
         // The longest come first, so that even the short hunt of a review tries them.
-        queue.sort_by_key(|it| {
-            let lasts_ns = it.faults.last().map_or(0, extent_ns);
-            (lasts_ns <= space.horizon_ns(it), lasts_ns < it[Knob::Lease].low)
+        queue.sort_by_key(|trial| {
+            let lasts_ns = trial.faults.last().map_or(0, extent_ns);
+            (lasts_ns <= space.horizon_ns(trial), lasts_ns < trial[Knob::Lease].low)
         });
         queues.push((weight, queue));
     }
-    let ranked = |(weight, queue): (usize, Vec<Trial>)| {
-        queue.into_iter().enumerate().map(move |(rank, placement)| (rank * 192 / weight, placement))
-    };
-    let mut ranked = Vec::from_iter(queues.into_iter().flat_map(ranked));
+    interleave(queues)
+}
+
+/// Merges queues, each given after its weight, so that any prefix draws from them in proportion to those weights.
+fn interleave(queues: Vec<(usize, Vec<Trial>)>) -> Vec<Trial> {
+    let mut ranked = Vec::new();
+    for (weight, queue) in queues {
+        for (position, trial) in queue.into_iter().enumerate() {
+            ranked.push((position * RANK_SCALE / weight, trial));
+        }
+    }
     ranked.sort_by_key(|(rank, _)| *rank);
     ranked.into_iter().map(|(_, trial)| trial).collect()
 }
@@ -118,17 +131,20 @@ fn with_power_loss(lie: &Fault, lasts_ns: i64) -> Vec<Fault> {
 
 /// A clock that steps back misleads a client only if it hides elapsed time. Pairs each longest step with such a pause.
 fn with_pause<'a>(all: &[Placement<'a>], sizes: &[i64]) -> Vec<Placement<'a>> {
-    let steps_back = |it: &&Placement| matches!(it.form.what, FaultKind::ClockStep { by_ns: ..0 });
+    let steps_back =
+        |placement: &&Placement| matches!(placement.form.what, FaultKind::ClockStep { by_ns: ..0 });
     let longest =
         all.iter().filter(|placement| Some(&placement.size_ns) == sizes.last() && !placement.has_long_work);
     longest.filter(steps_back).map(|placement| Placement { is_paused: true, ..placement.clone() }).collect()
 }
 
+/// Returns more copies of each longest partition of all nodes, each of which draws its own seed.
+///
 /// The seed decides who is on each side of a partition, and few groupings leave clients with both halves of a service.
 fn regrouped<'a>(all: &[Placement<'a>], sizes: &[i64]) -> Vec<Placement<'a>> {
-    let divides_clients = |it: &&Placement| {
-        matches!(it.form.what, FaultKind::Partition { .. })
-            && matches!(&it.form.target, Target::Some { role, .. } if role == EVERYBODY.name)
+    let divides_clients = |placement: &&Placement| {
+        matches!(placement.form.what, FaultKind::Partition { .. })
+            && matches!(&placement.form.target, Target::Some { role, .. } if role == EVERYBODY.name)
     };
     let longest =
         all.iter().filter(|placement| Some(&placement.size_ns) == sizes.last() && !placement.has_long_work);
@@ -136,8 +152,9 @@ fn regrouped<'a>(all: &[Placement<'a>], sizes: &[i64]) -> Vec<Placement<'a>> {
     std::iter::repeat_n(once, GROUPINGS - 1).flatten().cloned().collect()
 }
 
-/// Returns one size below all thresholds, one between each two that are not close, and one beyond all of them. A client
-/// has only its own timers, and a size just short of its lease leaves no time to renew.
+/// Returns the sizes of a fault in nanoseconds, ascending: one below all thresholds, one between each two that are not
+/// close, and one beyond all of them. A client has only its own timers, and a size just short of its lease leaves no
+/// time to renew.
 fn sizes(space: &Space, is_client: bool) -> Vec<i64> {
     let baseline = space.baseline(0);
     let [timeout, lease] = [Knob::Timeout, Knob::Lease].map(|knob| baseline[knob].low);
@@ -146,20 +163,22 @@ fn sizes(space: &Space, is_client: bool) -> Vec<i64> {
     let above = thresholds.into_iter().map(|ns| ns * 6 / 5);
     let mut sizes =
         Vec::from_iter(above.chain(below).chain([space.horizon_ns(&baseline)]).map(|ns| ns.max(MS)));
+    // Of two sizes that differ by less than a quarter, the larger is kept.
     sizes.sort_unstable_by(|a, b| b.cmp(a));
     sizes.dedup_by(|smaller, larger| *smaller * 5 / 4 > *larger);
     sizes.reverse();
     sizes
 }
 
+/// Returns the placements of one kind on the clients, or else on the servers.
 fn of_kind<'a>(
-    of: &Applicable,
+    applicable: &Applicable,
     is_client: bool,
     topology: &'a Topology,
     sizes: &[i64],
 ) -> Vec<Placement<'a>> {
     let mut all = Vec::new();
-    for (index, forms) in &of.victims {
+    for (index, forms) in &applicable.victims {
         let victim = &topology.victims[*index];
         if !victim.is_systematic || victim.is_client != is_client {
             continue;
@@ -172,7 +191,8 @@ fn of_kind<'a>(
                     when: when.clone(),
                     lasts_ns: None,
                 };
-                for (detail, has_long_work) in details(&form, is_client).into_iter().zip([false, true]) {
+                let [with_short_job, with_long_job] = size_choices(&form, is_client);
+                for (choice, has_long_work) in [(with_short_job, false), (with_long_job, true)] {
                     let place = |size_ns| Placement {
                         form: form.clone(),
                         victim,
@@ -180,7 +200,7 @@ fn of_kind<'a>(
                         has_long_work,
                         is_paused: false,
                     };
-                    all.extend(detail.of(sizes).into_iter().map(place));
+                    all.extend(choice.of(sizes).into_iter().map(place));
                 }
             }
         }
@@ -190,7 +210,7 @@ fn of_kind<'a>(
 
 /// The sizes at which a fault is placed.
 #[derive(Clone, Copy)]
-enum Detail {
+enum SizeChoice {
     None,
     Shortest,
     Longest,
@@ -198,22 +218,22 @@ enum Detail {
     All,
 }
 
-impl Detail {
+impl SizeChoice {
     fn of(self, sizes: &[i64]) -> Vec<i64> {
         let (shortest, longest) = (sizes[0], sizes[sizes.len() - 1]);
         match self {
-            Detail::None => Vec::new(),
-            Detail::Shortest => vec![shortest],
-            Detail::Longest => vec![longest],
-            Detail::Extremes => vec![shortest, longest],
-            Detail::All => sizes.to_vec(),
+            SizeChoice::None => Vec::new(),
+            SizeChoice::Shortest => vec![shortest],
+            SizeChoice::Longest => vec![longest],
+            SizeChoice::Extremes => vec![shortest, longest],
+            SizeChoice::All => sizes.to_vec(),
         }
     }
 }
 
 /// Returns the sizes for a short job and for a long one. It leaves out what another placement already tries.
-fn details(form: &Fault, is_client: bool) -> [Detail; 2] {
-    use Detail::{All, Extremes, Longest, None, Shortest};
+fn size_choices(form: &Fault, is_client: bool) -> [SizeChoice; 2] {
+    use SizeChoice::{All, Extremes, Longest, None, Shortest};
     let has_client_end = is_client || form.what.other().is_some_and(scene::is_client);
     let is_on_client_link = has_client_end && kinds::is_in_network(&form.what);
     let is_minor = effect::weight(kinds::of(&form.what)) == 1;

@@ -1,4 +1,4 @@
-//! Trials for a search that is aimed at particular faults.
+//! Builds trials for a review, which aims at particular faults instead of searching by trial number.
 
 use fencepost_models::harness::config::RunConfig;
 use fencepost_sim::fault::Fault;
@@ -27,11 +27,11 @@ impl Hunt {
     /// model or cannot fire.
     pub(crate) fn adapted(&self, config: &RunConfig, stretch: i64) -> Option<Trial> {
         let (space, known) = (&self.space, Trial::of(config));
-        if known.faults.is_empty() || !known.faults.iter().all(|it| self.model.allows(it, self.row())) {
+        if known.faults.is_empty() || !known.faults.iter().all(|fault| self.model.allows(fault, self.row())) {
             return None;
         }
         let longer = |ns: i64| ns.saturating_mul(stretch).clamp(-DURATION_MAX, DURATION_MAX);
-        let faults = known.faults.iter().map(|it| with_durations(it, longer));
+        let faults = known.faults.iter().map(|fault| with_durations(fault, longer));
         let mut trial = Trial { faults: faults.collect(), ..space.baseline(config.seed) };
         let Span { low, high } = known[Knob::Work];
         space.set(&mut trial, Knob::Work, Span { low: longer(low), high: longer(high) });
@@ -49,8 +49,11 @@ impl Hunt {
         let known = Trial::of(config);
         let mut trial =
             Trial { seed: known.seed, faults: known.faults.clone(), ..self.space.baseline(known.seed) };
-        Knob::ALL.into_iter().for_each(|knob| self.space.set(&mut trial, knob, known[knob]));
-        self.if_valid(trial).filter(|it| it.faults.iter().all(|it| self.model.allows(it, self.row())))
+        for knob in Knob::ALL {
+            self.space.set(&mut trial, knob, known[knob]);
+        }
+        let trial = self.if_valid(trial)?;
+        trial.faults.iter().all(|fault| self.model.allows(fault, self.row())).then_some(trial)
     }
 
     /// Returns a trial without faults, with the starting parameters.
@@ -83,8 +86,9 @@ impl Hunt {
         self.space.config(trial)
     }
 
+    /// Returns the trial if it can be saved as a scenario, which cannot have a fault on a node that these settings
+    /// lack.
     pub(crate) fn if_valid(&self, trial: Trial) -> Option<Trial> {
-        // The reader rejects a fault on a node that these settings do not have.
         self.builder(&trial, "Known", "Known").build("known", "known").ok().map(|_| trial)
     }
 }

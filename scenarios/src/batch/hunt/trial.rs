@@ -43,6 +43,7 @@ impl Knob {
     }
 }
 
+/// The choices that a hunt makes for one run. `Space::config` derives the run's configuration from them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Trial {
     pub seed: u64,
@@ -66,8 +67,10 @@ impl IndexMut<Knob> for Trial {
 }
 
 impl Trial {
+    /// Returns the seed, the searched parameters and the faults of a run.
     pub fn of(config: &RunConfig) -> Trial {
-        let range = |it: &RangeInclusive<Duration>| Span { low: nanos(*it.start()), high: nanos(*it.end()) };
+        let range =
+            |times: &RangeInclusive<Duration>| Span { low: nanos(*times.start()), high: nanos(*times.end()) };
         let values = Knob::ALL.map(|knob| match knob {
             Knob::Clients => Span::exactly(config.clients.into()),
             Knob::Jobs => Span::exactly(config.jobs.into()),

@@ -80,14 +80,16 @@ pub(crate) type Group<'a> = (&'a str, &'a str, Option<Nature>);
 
 /// Returns the time from a holder's grant to that of a rival which a flaw let in.
 pub(super) fn overtaken_after_ns(run: Run<'_>) -> Option<u64> {
-    let is_early = |it: &&Finding| {
-        it.kind == FindingKind::Overlap
-            && it.blame != Blame::Holder
-            && application_cause(run.config, it).is_none()
+    let is_early = |finding: &&Finding| {
+        finding.kind == FindingKind::Overlap
+            && finding.blame != Blame::Holder
+            && application_cause(run.config, finding).is_none()
     };
     let overlap = run.analysis.findings.iter().find(is_early)?;
-    let is_grant =
-        |it: &&Entry| matches!(&it.event, Event::Ok(op) if op.f == F::Acquire && op.hold == overlap.older);
+    let is_grant = |entry: &&Entry| match &entry.event {
+        Event::Ok(op) => op.f == F::Acquire && op.hold == overlap.older,
+        _ => false,
+    };
     overlap.time_ns.checked_sub(run.entries.iter().find(is_grant)?.time_ns)
 }
 
@@ -99,10 +101,8 @@ pub(super) fn liveness(
 ) -> (Vec<Violation>, bool) {
     let liveness = Liveness::of(config, output, &result.analysis);
     let has_recovered = liveness.recovery == Recovery::Recovered && liveness.availability.healed_ns.is_some();
-    (
-        Vec::from_iter(stall(config, result, &liveness)),
-        has_recovered && result.analysis.counts.jobs_finished > 0,
-    )
+    let violations = Vec::from_iter(stall(config, result, &liveness));
+    (violations, has_recovered && result.analysis.counts.jobs_finished > 0)
 }
 
 /// Names the liveness failure of a run, if it is one.
@@ -110,7 +110,8 @@ pub(super) fn stall(config: &RunConfig, result: &SeedResult, liveness: &Liveness
     let Analysis { counts, times, .. } = &result.analysis;
     let undone = if counts.jobs_unfinished > 0 { Count::JobsUnfinished } else { Count::JobsGivenUp };
     let idle_ns = idle_allowed_ns(config);
-    // These counts include the waits that a fault causes, which a corrected lock still has.
+    // These counts include the waits that a fault causes, which a corrected lock still has. So a counterexample expects
+    // nine tenths of the wait that was seen, if that is more than what is allowed.
     let limit_ms = |allowed_ns: u64, seen_ns: u64| allowed_ns.max(seen_ns / 10 * 9) / 1_000_000;
     let wait = match times.longest_stuck_ns > idle_ns + times.tolerance_ns {
         true => (Count::StuckMs.name(), limit_ms(idle_ns, times.longest_stuck_ns)),
@@ -130,6 +131,8 @@ pub(super) fn stall(config: &RunConfig, result: &SeedResult, liveness: &Liveness
     Some(Violation { exceeds: Some(exceeds), nature: Some(nature), ..Violation::new(anomaly, cause) })
 }
 
+/// The name of a finding's anomaly and the count that includes it, or `None` if the property does not cover the
+/// finding.
 type Anomaly = Option<(&'static str, Count)>;
 
 /// A checked run.
@@ -140,6 +143,7 @@ pub(super) struct Run<'a> {
     pub analysis: &'a Analysis,
 }
 
+/// Returns the violations of data safety.
 pub(super) fn corruptions(run: Run<'_>) -> Vec<Violation> {
     const LOST: (&str, Count) = ("lost debit", Count::LostDebits);
     const DOUBLE: (&str, Count) = ("double debit", Count::DoubleDebits);
@@ -151,11 +155,11 @@ pub(super) fn corruptions(run: Run<'_>) -> Vec<Violation> {
         FindingKind::Overlap | FindingKind::DestroyedUpdate => None,
     });
     // The checker keeps only the first findings of a long run, but counts all.
-    let it = &run.analysis.counts;
+    let counts = &run.analysis.counts;
     for ((anomaly, count), total) in
-        [(LOST, it.lost_debits), (DOUBLE, it.double_debits), (PHANTOM, it.phantom_debits)]
+        [(LOST, counts.lost_debits), (DOUBLE, counts.double_debits), (PHANTOM, counts.phantom_debits)]
     {
-        if total > 0 && violations.iter().all(|it| it.anomaly != anomaly) {
+        if total > 0 && violations.iter().all(|violation| violation.anomaly != anomaly) {
             let violation = Violation::new(anomaly, "unknown: the run has too many findings");
             violations.push(Violation {
                 exceeds: Some((count.name(), 0)),
@@ -167,12 +171,13 @@ pub(super) fn corruptions(run: Run<'_>) -> Vec<Violation> {
     violations
 }
 
+/// Returns a violation for the first of the checker's findings with each anomaly and cause.
 fn findings(run: Run<'_>, anomaly: fn(&Finding) -> Anomaly) -> Vec<Violation> {
     let mut violations: Vec<Violation> = Vec::new();
     for (finding, number) in run.analysis.findings.iter().zip(1..) {
         let Some((anomaly, count)) = anomaly(finding) else { continue };
         let (cause, nature) = explain(run, finding);
-        if violations.iter().all(|it| (it.anomaly, &it.cause) != (anomaly, &cause)) {
+        if violations.iter().all(|known| (known.anomaly, &known.cause) != (anomaly, &cause)) {
             violations.push(Violation {
                 nature: Some(nature),
                 blame: Some(finding.blame),
@@ -187,7 +192,7 @@ fn findings(run: Run<'_>, anomaly: fn(&Finding) -> Anomaly) -> Vec<Violation> {
 }
 
 /// Returns the cause of a finding, and its nature unless a control shows otherwise.
-fn explain(run @ Run { config, entries, .. }: Run<'_>, finding: &Finding) -> (String, Nature) {
+fn explain(Run { config, entries, .. }: Run<'_>, finding: &Finding) -> (String, Nature) {
     let Finding { blame, assumption, .. } = *finding;
     if let Some(cause) = application_cause(config, finding) {
         return (format!("application: {cause}"), Nature::Inherent);
@@ -200,9 +205,10 @@ fn explain(run @ Run { config, entries, .. }: Run<'_>, finding: &Finding) -> (St
         }
         None => cause(blame),
     };
-    (cause, nature::of_finding(run.config, run.entries, finding))
+    (cause, nature::of_finding(config, entries, finding))
 }
 
+/// Returns the violations of mutual exclusion.
 pub(super) fn overlaps(run: Run<'_>) -> Vec<Violation> {
     let mut violations = findings(run, |finding| match (finding.kind, finding.dormant) {
         (FindingKind::Overlap, false) => Some(("double holder", Count::DoubleHolders)),
@@ -228,6 +234,7 @@ pub(super) fn misordered_token(run: Run<'_>) -> Option<Violation> {
     })
 }
 
+/// Returns the violation that stands for a broken guarantee. It has no nature.
 pub(crate) fn breach(promise: Promise) -> Violation {
     let violation = Violation::new("broken guarantee", format!("{}: {}", promise.name(), promise.breach()));
     Violation { check: naming::of_promise(promise), ..violation }

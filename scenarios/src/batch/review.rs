@@ -176,6 +176,7 @@ impl Review {
         })
     }
 
+    /// Runs the stages after the scripted tests: the searches, the search for a fix, and the everyday events.
     fn complete(
         &mut self,
         stage: Stage,
@@ -207,7 +208,7 @@ impl Review {
     }
 
     fn rank(&self) -> Rank {
-        let changes = self.fix.as_ref().map_or(0, |it| it.changes.len());
+        let changes = self.fix.as_ref().map_or(0, |fix| fix.changes.len());
         Rank::new(self.original.evidence(), self.best().evidence(), changes)
     }
 
@@ -233,16 +234,16 @@ impl Review {
 /// Returns all reviews, the best design first.
 pub fn ranked(reviews: &[Review]) -> Vec<&Review> {
     let mut ranked = Vec::from_iter(reviews);
-    ranked.sort_by_key(|it| it.rank());
+    ranked.sort_by_key(|review| review.rank());
     ranked
 }
 
 /// Returns the best design that passes, with its fix if it needs one.
 pub fn recommended(reviews: &[Review]) -> Option<&Review> {
-    ranked(reviews).into_iter().find(|it| it.best().exit() == Exit::AsExpected)
+    ranked(reviews).into_iter().find(|review| review.best().exit() == Exit::AsExpected)
 }
 
 /// Returns the exit status of several reviews, which judges the designs without their fixes.
 pub fn exit(reviews: &[Review]) -> Exit {
-    reviews.iter().map(|it| it.original.exit()).fold(Exit::AsExpected, Exit::and)
+    reviews.iter().map(|review| review.original.exit()).fold(Exit::AsExpected, Exit::and)
 }

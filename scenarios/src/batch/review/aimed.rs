@@ -15,7 +15,7 @@ use crate::batch::hunt::trial::{Knob, Trial};
 use crate::syntax::quantity::{MS, SECOND};
 use crate::verdict::safeguards::BlindRetry;
 
-/// The number of runs of each schedule.
+/// The number of seeds of each schedule.
 const SEEDS: u64 = 3;
 
 /// Returns deployments that stop the holder before, during and after its write.
@@ -39,7 +39,8 @@ pub(super) fn provokes(hunt: &Hunt, trial: &Trial, retry: BlindRetry) -> bool {
     entries.iter().any(|entry| match (&entry.event, retry) {
         (Event::Invoke(op), BlindRetry::Job) => op.retry_of.is_some_and(is_applied),
         (Event::Invoke(op), BlindRetry::Write) => op.retry_of.is_some() && write_of(entry).is_some(),
-        // A write through the lock shares its session. If the timeout ends that, there is no way to send the write again.
+        // A write through the lock shares its session. If the timeout ends that, there is no way to send the write
+        // again.
         (Event::Info(op), BlindRetry::Write) => {
             op.f == F::Write && hunt.row().lock.data == DataPlacement::WithLock
         }
@@ -47,8 +48,8 @@ pub(super) fn provokes(hunt: &Hunt, trial: &Trial, retry: BlindRetry) -> bool {
     })
 }
 
-/// Returns trials in which the server that has just acknowledged a write loses power. It restarts or, if it has
-/// replicas, is replaced by one that it could not reach.
+/// Returns trials in which the server that has just acknowledged a write loses power, which shows whether the write was
+/// durable. The server restarts or, if it has replicas, is replaced by one that it could not reach.
 pub(super) fn server_losses(hunt: &Hunt) -> Vec<Trial> {
     let mut trials = Vec::new();
     for calm in (0..SEEDS).map(|seed| hunt.calm(seed)) {
@@ -71,13 +72,18 @@ pub(super) fn server_losses(hunt: &Hunt) -> Vec<Trial> {
 
 /// Returns trials in which every Redis server is flushed while the holder works, or once it has written.
 pub(super) fn flushes(hunt: &Hunt) -> Vec<Trial> {
-    let flush = |(seed, event)| {
-        let (what, when) = (Action::System(SystemKind::Flush).into_kind(), first(event, 0));
-        Trial { faults: vec![Fault { what, target: all_servers(), when, lasts_ns: None }], ..hunt.calm(seed) }
-    };
-    (0..4 * SEEDS).zip([GRANT, GRANT, "write-response"].into_iter().cycle()).map(flush).collect()
+    let events = [GRANT, GRANT, "write-response"].into_iter().cycle();
+    let mut trials = Vec::new();
+    for (seed, event) in (0..4 * SEEDS).zip(events) {
+        let what = Action::System(SystemKind::Flush).into_kind();
+        let flush = Fault { what, target: all_servers(), when: first(event, 0), lasts_ns: None };
+        trials.push(Trial { faults: vec![flush], ..hunt.calm(seed) });
+    }
+    trials
 }
 
+/// Returns trials in which `what` stops the first writer before its write, as it commits, and at its release. `load`
+/// gives the trial without faults for a seed.
 fn stop_holder(hunt: &Hunt, what: &FaultKind, load: fn(&Hunt, u64) -> Trial) -> Vec<Trial> {
     let mut trials = Vec::new();
     for calm in (0..SEEDS).map(|seed| load(hunt, seed)) {
@@ -113,6 +119,7 @@ fn writes(hunt: &Hunt, trial: &Trial) -> Option<(i64, Target)> {
     Some((count as i64, Target::Node(output.header.nodes[server.0 as usize].clone())))
 }
 
+/// Returns the operation of an entry that invokes a write or a charge.
 pub(super) fn write_of(entry: &Entry) -> Option<&Op> {
     match &entry.event {
         Event::Invoke(op) if matches!(op.f, F::Write | F::Charge) => Some(op),
@@ -124,6 +131,7 @@ pub(super) fn before_write(passing: i64) -> Trigger {
     Trigger::Point { name: "before-write".to_owned(), passing }
 }
 
+/// Returns a trigger that fires `after_ns` after the first occurrence of an event.
 fn first(event: &str, after_ns: i64) -> Trigger {
     Trigger::Event { name: event.to_owned(), occurrence: 1, after_ns }
 }

@@ -1,4 +1,8 @@
-//! Tests one variant of a design. `verdict` decides what the results mean.
+//! Runs the scripted tests and the hunt for one variant of a design, and holds the results. `verdict` decides what they
+//! mean.
+//!
+//! The scripted tests are a run without a fault, called *at rest*, and the *headline* faults: a pause, a clock step, a
+//! failover and a power loss. `search` and `liveness` add the results of their searches to the same [`Assessment`].
 
 use fencepost_checker::analysis::Promise;
 use fencepost_models::harness::run::run_compact;
@@ -29,6 +33,7 @@ use crate::verdict::design::{Evidence, Searched};
 use crate::verdict::trial::Baseline;
 use crate::verdict::{Case, Cause, Claim, Remedy};
 
+/// The bounds on the number of trials with which a hunt starts.
 const TRIALS_MIN: u64 = 64;
 const TRIALS_MAX: u64 = 1_000;
 /// A hunt that has found nothing continues to three times its length, up to this many trials.
@@ -75,6 +80,7 @@ pub struct Assessment {
     pub(crate) settings_at_rest: Vec<NeededSetting>,
     /// Whether the holder was also made to die in the middle of its operations on the lock.
     pub tested_death_mid_operation: bool,
+    /// The longest wait for the lock of a paused holder.
     takeover: Option<Outage>,
     /// The runs behind `outage` and `takeover`, if their worst case is in the middle of an operation on the lock.
     pub(super) death_mid_operation: Option<Failure>,
@@ -87,8 +93,11 @@ pub struct Assessment {
     pub(super) token_breaks: Vec<Counterexample>,
     /// The timers that end the outage of `outage_remedy`, as `key=value`.
     pub(super) outage_timers: Vec<String>,
+    /// Whether a search, or a test at an end of the design's ranges, led to two holders.
     pub(super) search_overlapped: bool,
+    /// Whether the client may repeat a write in a way that no run has provoked.
     pub(super) has_untried_retry: bool,
+    /// The hunt for data anomalies. `search` also builds and runs its trials with it.
     pub(super) prepared: Hunt,
 }
 
@@ -107,11 +116,13 @@ pub struct Failure {
 impl Failure {
     /// Returns the changes that address the cause of this failure and fix this run, smallest first.
     pub fn fixes(&self) -> Vec<Change> {
-        self.remedy().map(|it| it.fixes).unwrap_or_default()
+        self.remedy().map(|remedy| remedy.fixes).unwrap_or_default()
     }
 
     fn remedy(&self) -> Option<Remedy> {
-        self.diagnosed(|case| Remedy::of(case, case.finding(self.example.finding).map(|(_, it)| it)))
+        self.diagnosed(|case| {
+            Remedy::of(case, case.finding(self.example.finding).map(|(_, finding)| finding))
+        })
     }
 
     /// Diagnoses the lack of progress in this run, even if it also has a finding.
@@ -119,6 +130,7 @@ impl Failure {
         self.diagnosed(|case| Remedy::of(case, None))
     }
 
+    /// Repeats the run, and passes it to `diagnose`.
     pub(super) fn diagnosed<T>(&self, diagnose: impl Fn(&Case<'_>) -> Option<T>) -> Option<T> {
         let config = self.scenario.run_config(self.row, self.example.seed);
         let output = run_compact(&config);
@@ -128,8 +140,10 @@ impl Failure {
 }
 
 impl Assessment {
-    /// Runs every scripted test, within the design's ranges and at their ends. Unless `is_given`, a design that has
-    /// already failed skips the rest, because only its defect is of interest.
+    /// Runs every scripted test, within the design's ranges and at their ends.
+    ///
+    /// `is_given` is `true` for the design as the user gave it. A candidate fix skips the remaining tests once it has
+    /// corrupted the data, because only its defect is of interest.
     pub(super) fn of_headlines(
         design: &Design,
         is_given: bool,
@@ -139,7 +153,7 @@ impl Assessment {
         let takeover = probe.outage(&PAUSE)?;
         let mut assessment = Assessment::scripted(design, &probe, takeover, SEEDS, prepared, options)?;
         assessment.stop_holder(&probe)?;
-        let goes_on = |it: &Assessment| is_given || !it.evidence().corrupts_data();
+        let goes_on = |assessment: &Assessment| is_given || !assessment.evidence().corrupts_data();
         // The outages of a lock that does not work say nothing about its servers, unless a limit asks for them.
         let is_relevant = design.max_outage_ns().is_some() || !assessment.evidence().is_broken_at_rest();
         if is_relevant && goes_on(&assessment) {
@@ -155,7 +169,7 @@ impl Assessment {
             }
             let (probe, prepared) = (Probe::new(&end, options.stop)?, assessment.prepared.clone());
             // The probe has already stopped the holder in jobs of every length.
-            let has_other_timers = ends::ranges(design).any(|it| it.name != ends::WORK);
+            let has_other_timers = ends::ranges(design).any(|range| range.name != ends::WORK);
             let takeover = if has_other_timers { probe.outage(&PAUSE)? } else { takeover };
             let mut other = Assessment::scripted(&end, &probe, takeover, ends::SEEDS, prepared, options)?;
             if has_other_timers {
@@ -168,28 +182,39 @@ impl Assessment {
             assessment.keep_worse(other);
         }
         if assessment.evidence().is_broken_at_rest() {
-            let failure = assessment.failures().next();
-            if let Some(Remedy { cause, mut settings, .. }) = failure.and_then(|it| it.remedy()) {
-                settings.retain(|it| design.sets(&it.given.name));
-                (assessment.cause_at_rest, assessment.settings_at_rest) = (Some(cause), settings);
-            }
-            // A fence can leave a mistake without a finding to diagnose, so run the design without it.
-            let corrected = design.with(&no_mistake());
-            if let Some((mistake, corrected)) = design.mistake().zip(corrected) {
-                let scenario = scaled(Test::Calm, &corrected, &probe, None)?;
-                let baseline = &run_seeds(&corrected, scenario, SEEDS, &assessment.prepared, options)?;
-                if !(Evidence { design: &corrected, baseline, ..assessment.evidence() }).is_broken_at_rest() {
-                    assessment.cause_at_rest = Some(Cause::Mistake(mistake));
-                }
-            }
+            assessment.diagnose_at_rest(design, &probe, options)?;
         }
         assessment.provoke_retries(is_given, options)?;
         assessment.diagnose_outage();
         Ok(assessment)
     }
 
-    /// Runs the design `seeds` times without a fault and under each of the [`HEADLINES`](super::HEADLINES). `takeover` is the wait for
-    /// the lock of a paused holder.
+    /// Finds the cause of a failure without a fault, and those of the design's own settings that it needs.
+    fn diagnose_at_rest(
+        &mut self,
+        design: &Design,
+        probe: &Probe,
+        options: &Options,
+    ) -> Result<(), ReviewError> {
+        let failure = self.failures().next();
+        if let Some(Remedy { cause, mut settings, .. }) = failure.and_then(|failure| failure.remedy()) {
+            settings.retain(|setting| design.sets(&setting.given.name));
+            (self.cause_at_rest, self.settings_at_rest) = (Some(cause), settings);
+        }
+        // A fence can leave a mistake without a finding to diagnose, so run the design without the mistake.
+        let corrected = design.with(&no_mistake());
+        if let Some((mistake, corrected)) = design.mistake().zip(corrected) {
+            let scenario = scaled(Test::Calm, &corrected, probe, None)?;
+            let baseline = &run_seeds(&corrected, scenario, SEEDS, &self.prepared, options)?;
+            if !(Evidence { design: &corrected, baseline, ..self.evidence() }).is_broken_at_rest() {
+                self.cause_at_rest = Some(Cause::Mistake(mistake));
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs the design `seeds` times without a fault and under each of the [`HEADLINES`](super::HEADLINES). `takeover`
+    /// is the wait for the lock of a paused holder.
     fn scripted(
         design: &Design,
         probe: &Probe,
@@ -249,7 +274,11 @@ impl Assessment {
     /// Measures the outages after the holder dies or pauses, during its job and in the middle of its operations.
     fn stop_holder(&mut self, probe: &Probe) -> Result<(), ReviewError> {
         let waited = probe.outage(&FaultKind::PowerOff)?;
-        let scheduled = waited.map_or(Ok(None), |waited| probe.scheduled_outage(&self.design, waited))?;
+        // A scheduled job can wait for longer than the lock is held, if it skips a tick.
+        let scheduled = match waited {
+            Some(waited) => probe.scheduled_outage(&self.design, waited)?,
+            None => None,
+        };
         let death = mid_operation(&self.design, probe, &FaultKind::PowerOff, scheduled.or(waited))?;
         let pause = mid_operation(&self.design, probe, &PAUSE, self.takeover)?;
         let (dead, paused);
@@ -262,6 +291,7 @@ impl Assessment {
         Ok(())
     }
 
+    /// Runs the design without a fault, with two clocks as far apart as its settings allow.
     fn run_skewed(&mut self, design: &Design, probe: &Probe, options: &Options) -> Result<(), ReviewError> {
         for scenario in with_skewed_clocks(design, probe)? {
             if !self.evidence().is_broken_at_rest() {
@@ -282,7 +312,7 @@ impl Assessment {
     fn keep_worse(&mut self, end: Assessment) {
         self.keep_broken(end.baseline);
         self.is_outlasted |= end.is_outlasted;
-        self.failovers.extend(end.failovers.into_iter().filter(|it| !it.result.lacks_fault()));
+        self.failovers.extend(end.failovers.into_iter().filter(|form| !form.result.lacks_fault()));
         for (own, other) in self.faults.iter_mut().zip(end.faults) {
             self.search_overlapped |= other.result.exclusion() == Verdict::Fail;
             if other.is_worse_than(own) {
@@ -298,6 +328,8 @@ impl Assessment {
         }
     }
 
+    /// Hunts for data anomalies and, if the design relies on tokens and has passed so far, for tokens that do not
+    /// increase.
     pub(super) fn run_hunt(&mut self, options: &Options) -> Result<(), ReviewError> {
         let start = |hunt: &Hunt| hunt.start(Budget::Trials(self.trials), Shard::WHOLE);
         let mut report = finished(&self.prepared, start(&self.prepared), options)?;
@@ -317,27 +349,30 @@ impl Assessment {
         Ok(())
     }
 
+    /// Returns the results in the form that `verdict` judges.
     pub(crate) fn evidence(&self) -> Evidence<'_> {
-        let has_error = self.witnesses.iter().any(|it| it.counterexample.error.is_some())
-            || self.liveness_hunt.as_ref().is_some_and(|it| it.exit() == Exit::OurFault);
+        // An internal error in any search is reported as one of the hunt.
+        let has_error = self.witnesses.iter().any(|witness| witness.counterexample.error.is_some())
+            || self.liveness_hunt.as_ref().is_some_and(|report| report.exit() == Exit::OurFault);
         let hunt = if has_error { Some(Exit::OurFault) } else { self.hunt.as_ref().map(Report::exit) };
         let searched = Searched {
             hunt,
-            has_loss: hunt == Some(Exit::Safety) || self.witnesses.iter().any(|it| it.is_loss),
+            has_loss: hunt == Some(Exit::Safety) || self.witnesses.iter().any(|witness| witness.is_loss),
             has_overlap: self.search_overlapped,
             has_untried_retry: self.has_untried_retry,
             has_stall: self.stall().is_some(),
-            has_bad_tokens: self.hunt_broke_tokens || self.witnesses.iter().any(|it| !it.is_loss),
+            has_bad_tokens: self.hunt_broke_tokens || self.witnesses.iter().any(|witness| !witness.is_loss),
         };
         let Assessment { design, baseline, faults, failovers, outage, .. } = self;
         Evidence { design, baseline, faults, failovers, searched, outage: *outage, takeover: self.takeover }
     }
 
-    /// Returns the outcome of the hunt, and of the known faults that belong to none of the [`HEADLINES`](super::HEADLINES).
+    /// Returns the outcome of the hunt, and of the known faults that belong to none of the
+    /// [`HEADLINES`](super::HEADLINES).
     pub fn other_faults(&self) -> Outcome {
-        let witnesses = || self.witnesses.iter().filter(|it| it.test.is_none());
+        let witnesses = || self.witnesses.iter().filter(|witness| witness.test.is_none());
         let searched = Searched {
-            has_loss: witnesses().any(|it| it.is_loss),
+            has_loss: witnesses().any(|witness| witness.is_loss),
             has_bad_tokens: self.hunt_broke_tokens || witnesses().next().is_some(),
             ..self.evidence().searched
         };
@@ -346,7 +381,7 @@ impl Assessment {
 
     /// Returns the tests with this outcome.
     pub fn faults_with(&self, outcome: Outcome) -> impl Iterator<Item = &FaultTest> {
-        self.faults.iter().filter(move |it| it.outcome == outcome)
+        self.faults.iter().filter(move |test| test.outcome == outcome)
     }
 
     /// Returns the reasons why the design does not pass, most severe first.
@@ -379,7 +414,7 @@ impl Assessment {
     #[doc(hidden)]
     pub fn not_faced(&self, original: &Assessment) -> Vec<&FaultTest> {
         let pairs = self.faults.iter().zip(&original.faults);
-        let is_skipped = |it: &FaultTest| matches!(it.outcome, Outcome::Inapplicable(_));
+        let is_skipped = |test: &FaultTest| matches!(test.outcome, Outcome::Inapplicable(_));
         let is_missed = |(own, theirs): &(&FaultTest, &FaultTest)| {
             // Two designs without a replica measure the same outages.
             let has_same_outages = self.design.has_lock() && is_skipped(theirs);
@@ -392,8 +427,8 @@ impl Assessment {
 
     /// Returns the length of a pause that admits a second holder, in nanoseconds, if the tests had none so long.
     pub fn untested_pause_ns(&self) -> Option<u64> {
-        let is_clean = self.faults_with(Outcome::NoneSeen).any(|it| it.test == Test::Pause);
-        self.takeover.filter(|it| is_clean && !it.is_open).map(|it| it.ns)
+        let is_clean = self.faults_with(Outcome::NoneSeen).any(|fault| fault.test == Test::Pause);
+        self.takeover.filter(|takeover| is_clean && !takeover.is_open).map(|takeover| takeover.ns)
     }
 
     /// Returns `true` if a failover may exceed the team's limit, because its runs ended during the outage.
@@ -423,12 +458,12 @@ impl Assessment {
 
     /// Returns `true` if the design or its runs violate an assumption on which the safety of the data rests.
     pub fn is_unguarded(&self) -> bool {
-        self.defects().iter().any(|it| it.is_unguarded())
+        self.defects().iter().any(|defect| defect.is_unguarded())
     }
 
     /// Returns `true` if the design has a defect of its own, as opposed to a gap in its tests.
     pub fn needs_fix(&self) -> bool {
-        self.defects().iter().any(|it| it.needs_fix())
+        self.defects().iter().any(|defect| defect.needs_fix())
     }
 
     /// Returns the counterexamples of all searches, each with the name under which it is saved.
@@ -436,28 +471,36 @@ impl Assessment {
         let hunted = self.hunt.iter().chain(&self.liveness_hunt).flat_map(|report| {
             report.findings.iter().map(|finding| (report.file_name(finding), &finding.counterexample))
         });
-        self.witnesses.iter().map(|it| (it.file.clone(), &it.counterexample)).chain(hunted)
+        self.witnesses.iter().map(|witness| (witness.file.clone(), &witness.counterexample)).chain(hunted)
     }
 
     /// Returns a failing run without a fault if there is one, then one of each headline fault that has one, then
     /// the counterexamples in which the data is corrupted or liveness fails, then a scripted liveness failure.
     pub fn failures(&self) -> impl Iterator<Item = Failure> {
+        let row = self.design.row();
+        let of_test = move |test: &FaultTest, seed| Failure {
+            scenario: test.scenario.clone(),
+            row,
+            example: Example::of(seed),
+        };
         let at_rest = self
             .evidence()
             .is_broken_at_rest()
-            .then(|| self.baseline.result.first_example_seed().unwrap_or(0));
-        let scripted = self.faults.iter().map(|it| (it.result.first_harmed_seed(), it));
-        let scripted = [(at_rest, &self.baseline)].into_iter().chain(scripted);
-        let scripted = scripted.filter_map(|(seed, it)| Some((Example::of(seed?), it.scenario.clone())));
-        let is_loss = |file: &str| self.witnesses.iter().all(|it| it.is_loss || it.file != file);
-        let found = self.counterexamples().filter(move |(file, it)| it.error.is_none() && is_loss(file));
-        let found = found.filter_map(|(file, it)| {
-            Some((Example { seed: it.seed, finding: it.finding }, it.parse(&file).ok()?))
+            .then(|| of_test(&self.baseline, self.baseline.result.first_example_seed().unwrap_or(0)));
+        let of_headlines =
+            self.faults.iter().filter_map(move |test| Some(of_test(test, test.result.first_harmed_seed()?)));
+        let of_searches = self.counterexamples().filter_map(move |(file, found)| {
+            let has_only_bad_token =
+                self.witnesses.iter().any(|witness| !witness.is_loss && witness.file == file);
+            if found.error.is_some() || has_only_bad_token {
+                return None;
+            }
+            let example = Example { seed: found.seed, finding: found.finding };
+            Some(Failure { scenario: found.parse(&file).ok()?, row, example })
         });
         let is_scripted = matches!(self.stall(), Some(StallSource::DeadHolder | StallSource::Test(_)));
-        let stalled = is_scripted.then(|| self.outage_run()).flatten();
-        let failure = |(example, scenario)| Failure { scenario, row: self.design.row(), example };
-        scripted.chain(found).map(failure).chain(stalled)
+        let stalled = if is_scripted { self.outage_run() } else { None };
+        at_rest.into_iter().chain(of_headlines).chain(of_searches).chain(stalled)
     }
 
     /// Returns the exit status, which is [`Exit::AsExpected`] only if the design passes.

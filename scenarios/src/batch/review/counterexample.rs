@@ -1,4 +1,4 @@
-//! Finds the counterexample of the model that explains a failure of a review.
+//! Explains a review's data corruption by a shortest counterexample of the untimed model (`docs/proof.md`).
 
 use fencepost_checker::finding::Party;
 use fencepost_checker::history::{Event, RestartPolicy, RetryPolicy};
@@ -50,7 +50,9 @@ impl Assessment {
         let row = self.design.row();
         let test =
             [&self.baseline].into_iter().chain(&self.faults).find(|test| test.outcome == Outcome::Corrupted);
-        if let Some((test, seed)) = test.and_then(|test| Some((test, test.result.first_harmed_seed()?))) {
+        if let Some(test) = test
+            && let Some(seed) = test.result.first_harmed_seed()
+        {
             return Some(Failure { scenario: test.scenario.clone(), row, example: Example::of(seed) });
         }
         let found = self.searched_corruption(test.map(|test| test.test.name()))?;
@@ -58,7 +60,8 @@ impl Assessment {
         Some(Failure { scenario: found.parse("counterexample").ok()?, row, example })
     }
 
-    /// Returns the first run that corrupted the data in the search of the named test or of other faults, or else in the hunt.
+    /// Returns the first run that corrupted the data in the search of the named test or of other faults, or else in the
+    /// hunt.
     #[doc(hidden)]
     pub fn searched_corruption(&self, test: Option<&str>) -> Option<&Counterexample> {
         let witnessed = self.witnesses.iter().filter(|witness| witness.is_loss && witness.test == test);

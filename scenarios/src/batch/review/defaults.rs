@@ -18,7 +18,8 @@ use crate::verdict::symptom::Symptom;
 const PARTS: u64 = 5;
 
 impl Assessment {
-    /// Returns each such default as `key=value`.
+    /// Returns each timer that the design leaves at its default, and that ends the outage after a holder dies or after
+    /// a server dies or restarts, as `key=value`.
     pub(super) fn decisive_timers(&self, options: &Options) -> Vec<String> {
         let ends = |outage: &Outage| !outage.is_open;
         let dead_holder = self.outage.filter(ends).zip(self.holder_dies()).map(|(outage, failure)| {
@@ -32,11 +33,8 @@ impl Assessment {
             let seed = test.result.measure(Measure::OutageMaxMs)?.example?.seed;
             Some(test.scenario.run_config(test.result.row, seed))
         });
-        [dead_holder]
-            .into_iter()
-            .chain(of_servers)
-            .flatten()
-            .take_while(|_| options.stop.is_none_or(|stop| !stop.load(Ordering::Relaxed)))
+        let runs = [dead_holder].into_iter().chain(of_servers).flatten();
+        runs.take_while(|_| options.stop.is_none_or(|stop| !stop.load(Ordering::Relaxed)))
             .flat_map(|run| timers_behind(&run, |name| !self.design.sets(name)))
             .collect()
     }
@@ -53,24 +51,29 @@ pub(super) fn timers_behind(run: &RunConfig, wanted: impl Fn(&str) -> bool) -> V
     let Some(before) = Rerun::of(run.clone()) else { return Vec::new() };
     let before_ns = before.liveness().longest_outage_ns();
     let outage = Symptom::Outage { least_ns: before_ns - before_ns / PARTS, was_stuck: false };
-    let timers = run
-        .lock
-        .family
-        .settings
-        .iter()
-        .filter(|setting| setting.kind == SettingKind::Duration && !setting.varies);
-    let mut halved = Vec::from_iter(timers.map(|setting| {
-        let (ns, mut other) = (nanos(run.settings.duration(setting)), run.clone());
-        other.settings.set(setting, ns / 2, ns / 2);
-        (setting.name, ns, other)
-    }));
-    let impatient = RunConfig { give_up_after: run.give_up_after / 2, ..run.clone() };
-    halved.push(("give_up_after", nanos(run.give_up_after), impatient));
-    halved.retain(|(name, ns, other)| {
+    let is_suspect = |name: &str, ns: i64| {
         // A timer that is much longer than the outage did not end it, although a shorter one would.
-        (before_ns / PARTS..2 * before_ns).contains(&ns.unsigned_abs())
-            && wanted(name)
-            && Rerun::of(other.clone()).is_some_and(|after| !outage.shows_in(&after))
-    });
-    halved.into_iter().map(|(name, ns, _)| format!("{name}={}", written_duration(ns))).collect()
+        (before_ns / PARTS..2 * before_ns).contains(&ns.unsigned_abs()) && wanted(name)
+    };
+    let is_shorter = |halved| Rerun::of(halved).is_some_and(|after| !outage.shows_in(&after));
+    let decisive = with_each_timer_halved(run)
+        .into_iter()
+        .filter(|(name, ns, halved)| is_suspect(name, *ns) && is_shorter(halved.clone()));
+    decisive.map(|(name, ns, _)| format!("{name}={}", written_duration(ns))).collect()
+}
+
+/// Returns the name and the nanoseconds of each of the service's timers and of `give_up_after`, with the run in which
+/// that one is halved.
+fn with_each_timer_halved(run: &RunConfig) -> Vec<(&'static str, i64, RunConfig)> {
+    let mut timers = Vec::new();
+    for setting in run.lock.family.settings {
+        if setting.kind == SettingKind::Duration && !setting.varies {
+            let (ns, mut halved) = (nanos(run.settings.duration(setting)), run.clone());
+            halved.settings.set(setting, ns / 2, ns / 2);
+            timers.push((setting.name, ns, halved));
+        }
+    }
+    let impatient = RunConfig { give_up_after: run.give_up_after / 2, ..run.clone() };
+    timers.push(("give_up_after", nanos(run.give_up_after), impatient));
+    timers
 }

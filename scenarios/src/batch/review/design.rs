@@ -1,4 +1,4 @@
-//! Creates and changes designs, and prepares the scenarios and hunts that test them.
+//! Creates, validates and changes designs, and expresses them as command-line flags and as hunts.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::behaviour::has_lease;
@@ -49,6 +49,7 @@ impl Design {
             let refusal = |(row, _): &(Row, u64)| {
                 Some(format!("{} ({})", row.lock.name, refusal(scenario, *row, setting)?))
             };
+            // A setting is an error only if every selected lock refuses it.
             if let Some(refusals) = rows.iter().map(refusal).collect::<Option<Vec<_>>>() {
                 return Err(ReviewError::Invalid(format!(
                     "--set {} does not apply to {}\nomit it, or select another lock",
@@ -64,8 +65,8 @@ impl Design {
     pub(crate) fn new(given: &Scenario, row: Row) -> Result<Design, ReviewError> {
         let mut scenario = Design::defaults();
         // The name of the row's lock includes its deployment.
-        for setting in
-            overrides(given).filter(|it| it.name != DEPLOYMENT && refusal(given, row, it).is_none())
+        for setting in overrides(given)
+            .filter(|setting| setting.name != DEPLOYMENT && refusal(given, row, setting).is_none())
         {
             scenario.set(&given.parameters.flag(&setting.name))?;
         }
@@ -108,7 +109,8 @@ impl Design {
                  deployment={deployment}; otherwise state that the storage is separate (--separate-storage)"
             )
         } else if fence.promise().has_bar() && !checks_tokens {
-            let offered = Vec::from_iter(storage.fences().iter().map(|it| fence_label(*it))).join(" or ");
+            let offered =
+                Vec::from_iter(storage.fences().iter().map(|fence| fence_label(*fence))).join(" or ");
             format!(
                 "{title} cannot compare fencing tokens, as fence {} does\nuse fence {offered}",
                 fence_label(fence)
@@ -168,7 +170,7 @@ impl Design {
         settings: &[String],
     ) -> Result<Design, ReviewError> {
         let mut scenario = self.scenario.clone();
-        settings.iter().try_for_each(|it| scenario.set(it))?;
+        settings.iter().try_for_each(|setting| scenario.set(setting))?;
         let fence = fence.unwrap_or(fence_name(self.row.fence));
         let filter = RowFilter::one(self.row.lock.name, fence, workload.unwrap_or(self.row.workload.name));
         let Design { row, scenario, .. } = Design::select(&scenario, &filter)?.remove(0);
@@ -188,16 +190,15 @@ impl Design {
         let is_separate = self.is_separate && row.lock.data == DataPlacement::Elsewhere;
         // The data stays where the old lock implied that it is.
         let storage = self.storage();
-        let mut settings = changes.iter().filter(|it| matches!(it, Change::Set(..)));
-        settings.try_fold(Design { row, scenario, is_separate, storage, ..self.clone() }, |design, it| {
-            design.with(it)
-        })
+        let design = Design { row, scenario, is_separate, storage, ..self.clone() };
+        let mut settings = changes.iter().filter(|change| matches!(change, Change::Set(..)));
+        settings.try_fold(design, |design, setting| design.with(setting))
     }
 
     /// Returns the changed design, or `None` if the change is invalid or already in effect.
     pub(super) fn with(&self, change: &Change) -> Option<Design> {
         let (scenario, row) = change.apply(&self.scenario, self.row)?;
-        let is_valid = overrides(&scenario).all(|it| refusal(&scenario, row, it).is_none());
+        let is_valid = overrides(&scenario).all(|setting| refusal(&scenario, row, setting).is_none());
         is_valid.then(|| Design { row, scenario, ..self.clone() })
     }
 
@@ -211,7 +212,7 @@ impl Design {
     /// Returns the flags that select this design in `review`.
     pub fn flags(&self) -> String {
         let separate = if self.is_separate { " --separate-storage" } else { "" };
-        let storage = self.storage.map(|it| format!(" --storage {}{separate}", it.name()));
+        let storage = self.storage.map(|storage| format!(" --storage {}{separate}", storage.name()));
         let accepted = if self.accepts_server_loss { " --accept-server-loss" } else { "" };
         let outage =
             self.max_outage_ns.map(|ns| format!(" --max-outage {}{accepted}", written_duration(ns as i64)));
@@ -230,21 +231,25 @@ impl Design {
         let is_default = *workload == WORKLOADS[0]
             && default_workload(&self.scenario, lock, fence_name(fence), self.storage).is_none();
         flags.extend((!is_default).then(|| format!("--workload {}", workload.name)));
-        flags.extend(settings.iter().map(|it| format!("--set {}", quoted(it))));
+        flags.extend(settings.iter().map(|setting| format!("--set {}", quoted(setting))));
         flags.join(" ")
     }
 
-    /// The lease is part of the design, so a hunt must not vary it.
+    /// Returns the settings of a hunt as `key=value`. The lease is part of the design, so it is fixed even at its
+    /// default.
     fn hunt_settings(&self) -> Vec<String> {
         let lease = has_lease(self.row.lock).then(|| self.parameters().flag("lease"));
         distinct(self.run_settings().into_iter().chain(lease))
     }
 
+    /// Prepares a hunt that cannot vary the design's settings.
     pub(super) fn hunt(&self, property: Property) -> Result<Hunt, ReviewError> {
         let mut scenario = hunt::defaults();
         // Some job length outlasts any timeout, so a stall that needs an invented one says nothing about the design.
         let work = (property == Property::Liveness).then(|| self.parameters().flag("work"));
-        distinct(self.hunt_settings().into_iter().chain(work)).iter().try_for_each(|it| scenario.set(it))?;
+        for setting in distinct(self.hunt_settings().into_iter().chain(work)) {
+            scenario.set(&setting)?;
+        }
         let request = Request {
             fence: Some(fence_name(self.row.fence).to_owned()),
             workload: Some(self.row.workload.name.to_owned()),
@@ -256,8 +261,8 @@ impl Design {
         Ok(Hunt::new(&scenario, &request)?.with_flaky_links_up_to(flaky_max_ns))
     }
 
-    /// States the settings of a design that have no effect, or that its library's users would take for others. For a design
-    /// from the command line, the flags have notes of their own.
+    /// States the settings of a design that have no effect, or that its library's users would take for others. For a
+    /// design from the command line, the flags have notes of their own.
     #[doc(hidden)]
     pub fn notes(&self) -> Vec<String> {
         let (scenario, lock) = (&self.scenario, self.row.lock);
@@ -270,7 +275,7 @@ impl Design {
     /// States that `timeout` is not what the library's users mean by it, if the design sets it and no lease.
     #[doc(hidden)]
     pub fn mistaken_timeout(&self) -> Option<String> {
-        let lease = own_name(self.row.lock, "lease").filter(|it| it.ends_with(".timeout"))?;
+        let lease = own_name(self.row.lock, "lease").filter(|name| name.ends_with(".timeout"))?;
         (self.sets("timeout") && !self.sets("lease")).then(|| {
             format!("timeout is the request timeout here. For the lock's own timeout, set {lease} or lease.")
         })
@@ -284,10 +289,11 @@ pub fn default_workload(
     fence: &str,
     storage: Option<Storage>,
 ) -> Option<&'static str> {
-    let scheduled = WORKLOADS.iter().find(|it| it.pace == Pace::AtEachTick)?;
-    let has_schedule = lock.is_scheduler() || overrides(settings).any(|it| is_of_schedule(&it.name));
+    let scheduled = WORKLOADS.iter().find(|workload| workload.pace == Pace::AtEachTick)?;
+    let has_schedule =
+        lock.is_scheduler() || overrides(settings).any(|setting| is_of_schedule(&setting.name));
     let suits_fence =
-        catalogue::fence(fence).is_some_and(|it| [FenceMode::Off, FenceMode::Idempotency].contains(&it));
+        catalogue::fence(fence).is_some_and(|mode| [FenceMode::Off, FenceMode::Idempotency].contains(&mode));
     if has_schedule && suits_fence { Some(scheduled.name) } else { storage?.default_workload() }
 }
 
@@ -298,21 +304,25 @@ fn is_of_schedule(parameter: &str) -> bool {
 /// Suggests a lock of the same kind that protects data in another system.
 fn for_external_data(lock: &LockInfo) -> String {
     let external = with_external_data(lock);
-    let example = external.map(|it| format!(", such as {}", it.name)).unwrap_or_default();
+    let example = external.map(|other| format!(", such as {}", other.name)).unwrap_or_default();
     format!("select a lock for external data{example}")
 }
 
 /// Returns the deployment on which a library would keep its lock in `storage`, if it does not already.
 fn deployment_in(lock: &'static LockInfo, storage: Storage) -> Option<&'static str> {
-    Library::of(lock).filter(|_| lock.client_name() == lock.name && server_of(lock) != Some(storage))?;
+    let is_library_on_default_servers = Library::of(lock).is_some() && lock.client_name() == lock.name;
+    if !is_library_on_default_servers || server_of(lock) == Some(storage) {
+        return None;
+    }
     let is_in_storage =
-        |name: &&str| catalogue::place(lock, name).is_some_and(|it| server_of(it) == Some(storage));
-    catalogue::deployments().into_iter().map(|it| it.name).find(is_in_storage)
+        |name: &&str| catalogue::place(lock, name).is_some_and(|placed| server_of(placed) == Some(storage));
+    catalogue::deployments().into_iter().map(|deployment| deployment.name).find(is_in_storage)
 }
 
 /// Fails with the name of a parameter that rules out a meaningful review, and the reason.
 pub(super) fn check_testable(parameters: &Parameters) -> Result<(), (&'static str, String)> {
-    let is_too_long = |name: &&str| parameters.get(name).is_some_and(|it| it.span.high > TIME_MAX_NS);
+    let is_too_long =
+        |name: &&str| parameters.get(name).is_some_and(|parameter| parameter.span.high > TIME_MAX_NS);
     let (name, why) = if parameters.clients().low < 2 {
         ("clients", "a review needs at least 2 clients, or the lock is never contended")
     } else if parameters.lease().low < LEASE_MIN_NS {

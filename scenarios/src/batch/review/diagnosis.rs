@@ -1,4 +1,5 @@
-//! Says what kind of failure a review has found. The reports only put these answers into words.
+//! Classifies the failures that a review has found: the defect of the lock, and the damage to the data. `reports` only
+//! puts the results into words.
 
 use fencepost_models::client::advice::KnownDefect;
 use fencepost_models::internal::advice::Hazard;
@@ -35,7 +36,7 @@ pub fn lock_defect(assessment: &Assessment) -> Option<LockDefect<'_>> {
             (check.severity() == Severity::Safety).then_some((finding, check))
         })?;
     let is_sound_at_rest = !assessment.evidence().is_broken_at_rest();
-    let known = design.row().lock.profile().defect.filter(|it| !it.prevents_takeover());
+    let known = design.row().lock.profile().defect.filter(|defect| !defect.prevents_takeover());
     Some(match (known, check) {
         (Some(defect), _) => LockDefect::Known(defect),
         // A failure without a fault has a cause of its own, of which the hunt's findings are only consequences.
@@ -50,18 +51,22 @@ pub fn lock_defect(assessment: &Assessment) -> Option<LockDefect<'_>> {
 }
 
 /// Diagnoses a run that the search of a review has found.
-pub fn cause_of(assessment: &Assessment, it: &Counterexample) -> Option<Cause> {
-    let (scenario, row) = (it.parse("counterexample").ok()?, assessment.design.row());
-    let failure = Failure { scenario, row, example: Example { seed: it.seed, finding: it.finding } };
+pub fn cause_of(assessment: &Assessment, found: &Counterexample) -> Option<Cause> {
+    let (scenario, row) = (found.parse("counterexample").ok()?, assessment.design.row());
+    let failure = Failure { scenario, row, example: Example { seed: found.seed, finding: found.finding } };
     failure.diagnosed(|case| {
-        let (_, finding) = case.finding(it.finding)?;
-        let is_plain = !case.is_retaken(finding) && !case.is_late_grant(finding);
-        Some(untested(case, Some(finding)).filter(|_| is_plain)?.0.cause)
+        let (_, finding) = case.finding(found.finding)?;
+        if case.is_retaken(finding) || case.is_late_grant(finding) {
+            return None;
+        }
+        let (diagnosis, _) = untested(case, Some(finding))?;
+        Some(diagnosis.cause)
     })
 }
 
+/// Returns `true` if a counterexample has faults, and all of them act on clocks.
 fn needs_wrong_clock(example: &Counterexample) -> bool {
-    let faults = example.parse("counterexample").map(|it| it.faults).unwrap_or_default();
+    let faults = example.parse("counterexample").map(|scenario| scenario.faults).unwrap_or_default();
     !faults.is_empty() && faults.iter().all(|fault| is_of_clock(&fault.what))
 }
 
@@ -78,7 +83,7 @@ pub enum DataHarm {
 
 /// Returns the most frequent data anomaly of a test, or else the one that is typical of the workload.
 pub fn data_harm(assessment: &Assessment, test: Option<&FaultTest>) -> DataHarm {
-    let runs_with = |count| test.map_or(0, |it| it.result.tally(count).seeds);
+    let runs_with = |count| test.map_or(0, |test| test.result.tally(count).seeds);
     let can_double = assessment.design.row().workload.harm == Harm::DoubleDebits;
     match [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits].map(runs_with) {
         [0, 0, phantom] if phantom > 0 => DataHarm::Phantom,

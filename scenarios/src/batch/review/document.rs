@@ -12,12 +12,13 @@ use crate::definition::scenario::fence_name;
 use crate::execution::exit::Exit;
 use crate::syntax::fence_names::fence_label;
 use crate::verdict::design::server_loss::Fate;
+use crate::verdict::incident::Sighting;
 use crate::verdict::proof::Proof;
 use crate::verdict::{Cause, Remedy};
 
 impl Serialize for Review {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let candidate = |it| candidate(it, &self.original);
+        let candidate = |changed| candidate(changed, &self.original);
         let document = json!({
             "file": self.original.design.file(),
             "original": assessment(&self.original),
@@ -25,10 +26,7 @@ impl Serialize for Review {
             "alternatives": Value::from_iter(self.alternatives.iter().map(candidate)),
             "rejected": Value::from_iter(self.rejected.iter().map(candidate)),
             "events": {
-                "deployment_outage": self.events.deployment.map(|it| match it.map_or(Some(0), |it| it.to_ns) {
-                    Some(ns) => Outage { is_open: false, ns },
-                    None => Outage { is_open: true, ns: 0 },
-                }),
+                "deployment_outage": self.events.deployment.map(deployment_outage),
                 "flush_corrupts_data": self.events.is_damaged_by_flush,
             },
         });
@@ -42,44 +40,53 @@ impl Serialize for Outage {
     }
 }
 
+/// Converts the wait after a deployment, which is `None` if the lock passed on at once.
+fn deployment_outage(wait: Option<Sighting>) -> Outage {
+    match wait {
+        None => Outage { is_open: false, ns: 0 },
+        Some(Sighting { to_ns: Some(ns), .. }) => Outage { is_open: false, ns },
+        Some(Sighting { to_ns: None, .. }) => Outage { is_open: true, ns: 0 },
+    }
+}
+
 fn candidate(candidate: &Candidate, original: &Assessment) -> Value {
     let mut value = assessment(&candidate.assessment);
     value["changes"] = candidate.changes.iter().map(ToString::to_string).collect();
     value["not_faced"] =
-        candidate.assessment.not_faced(original).iter().map(|it| &*it.scenario.name).collect();
+        candidate.assessment.not_faced(original).iter().map(|test| &*test.scenario.name).collect();
     value
 }
 
-fn assessment(it: &Assessment) -> Value {
-    let (design, row) = (&it.design, it.design.row());
+fn assessment(assessment: &Assessment) -> Value {
+    let (design, row) = (&assessment.design, assessment.design.row());
     let key = |fence: &str| format!("\nfence = \"{fence}\"");
     json!({
         "lock": row.lock.name,
         "fence": fence_name(row.fence),
         "workload": row.workload.name,
-        "storage": design.storage().map(|it| it.name()),
+        "storage": design.storage().map(|storage| storage.name()),
         "flags": design.flags(),
         "ignored_settings": Value::from_iter(design.ignored_settings().into_iter().map(|(flag, _)| flag)),
         "design_file": design.text().replace(&key(fence_label(row.fence)), &key(fence_name(row.fence))),
-        "passed": it.exit() == Exit::AsExpected,
-        "claim": it.claim(),
-        "proof": proof(it),
-        "defects": it.defects(),
-        "conditions": it.conditions(),
-        "lease_ns": it.lease_ns,
-        "outage": it.outage,
+        "passed": assessment.exit() == Exit::AsExpected,
+        "claim": assessment.claim(),
+        "proof": proof(assessment),
+        "defects": assessment.defects(),
+        "conditions": assessment.conditions(),
+        "lease_ns": assessment.lease_ns,
+        "outage": assessment.outage,
         "max_outage_ns": design.max_outage_ns(),
         "accepts_server_loss": design.accepts_server_loss,
-        "server_dies_outage": server_outage(it, Fate::Dies),
-        "server_restarts_outage": server_outage(it, Fate::Restarts),
-        "baseline": fault(it, &it.baseline),
-        "faults": Value::from_iter(it.faults.iter().map(|test| fault(it, test))),
-        "bad_tokens": it.has_bad_tokens(),
-        "witnesses": Value::from_iter(it.witnesses.iter().map(witness)),
-        "hunt": it.hunt.as_ref().map(Report::document),
-        "liveness_hunt": it.liveness_hunt.as_ref().map(Report::document),
-        "outage_cause": it.outage_remedy.as_ref().map(|it| outage_cause(it.cause)),
-        "outage_fixes": Value::from_iter(it.outage_remedy.iter().flat_map(outage_fixes)),
+        "server_dies_outage": server_outage(assessment, Fate::Dies),
+        "server_restarts_outage": server_outage(assessment, Fate::Restarts),
+        "baseline": fault(assessment, &assessment.baseline),
+        "faults": Value::from_iter(assessment.faults.iter().map(|test| fault(assessment, test))),
+        "bad_tokens": assessment.has_bad_tokens(),
+        "witnesses": Value::from_iter(assessment.witnesses.iter().map(witness)),
+        "hunt": assessment.hunt.as_ref().map(Report::document),
+        "liveness_hunt": assessment.liveness_hunt.as_ref().map(Report::document),
+        "outage_cause": assessment.outage_remedy.as_ref().map(|remedy| outage_cause(remedy.cause)),
+        "outage_fixes": Value::from_iter(assessment.outage_remedy.iter().flat_map(outage_fixes)),
     })
 }
 
@@ -107,8 +114,8 @@ fn proof(assessment: &Assessment) -> Value {
     })
 }
 
-fn server_outage(it: &Assessment, fate: Fate) -> Option<Outage> {
-    let (test, outage) = it.evidence().server_outage(fate)?;
+fn server_outage(assessment: &Assessment, fate: Fate) -> Option<Outage> {
+    let (test, outage) = assessment.server_outage(fate)?;
     Some(as_reported(test, outage))
 }
 
@@ -144,7 +151,7 @@ fn outage_fixes(remedy: &Remedy) -> impl Iterator<Item = Value> {
     })
 }
 
-fn fault(of: &Assessment, test: &FaultTest) -> Value {
+fn fault(assessment: &Assessment, test: &FaultTest) -> Value {
     let (outcome, reason) = match &test.outcome {
         Outcome::Corrupted => ("fails", test.cause.as_ref()),
         Outcome::Overlapped => ("two-holders", None),
@@ -155,14 +162,17 @@ fn fault(of: &Assessment, test: &FaultTest) -> Value {
         Outcome::Inconclusive(reason) | Outcome::Inapplicable(reason) => ("not-tested", Some(reason)),
     };
     let name = &test.scenario.name;
-    let outage = of.outages().into_iter().find(|(it, _)| it.is_some_and(|it| it.test == test.test));
+    let outage = assessment.outages().into_iter().find_map(|(form, outage)| {
+        let form = form.filter(|form| form.test == test.test)?;
+        Some(as_reported(form, outage))
+    });
     let mut value = json!({
         "name": name,
         "outcome": outcome,
-        "claim": of.claim_of(test),
+        "claim": assessment.claim_of(test),
         "reason": reason,
         "runs": test.result.seeds,
-        "outage": outage.and_then(|(form, it)| Some(as_reported(form?, it))),
+        "outage": outage,
         "restart_only": test.lacks_replica(),
     });
     let counts = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];
@@ -172,13 +182,13 @@ fn fault(of: &Assessment, test: &FaultTest) -> Value {
     value
 }
 
-fn witness(it: &Witness) -> Value {
+fn witness(witness: &Witness) -> Value {
     json!({
-        "test": it.test,
-        "known_from": it.known_from,
-        "outcome": if it.is_loss { "fails" } else { "bad-token" },
-        "cause": it.cause,
-        "file": it.file,
-        "counterexample": it.counterexample,
+        "test": witness.test,
+        "known_from": witness.known_from,
+        "outcome": if witness.is_loss { "fails" } else { "bad-token" },
+        "cause": witness.cause,
+        "file": witness.file,
+        "counterexample": witness.counterexample,
     })
 }

@@ -1,4 +1,4 @@
-//! Tests the events that happen to most applications in an ordinary week.
+//! Tests two everyday events: a deployment that stops the holder, and a flush of Redis.
 
 use fencepost_models::internal::FLUSH;
 
@@ -13,8 +13,8 @@ use crate::verdict::incident::Sighting;
 /// The effects of those events on a design.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Events {
-    /// The wait for the lock after a deployment has stopped its holder. `None` if that was not tested, and `Some(None)` if
-    /// the lock passed on at once.
+    /// The wait for the lock after a deployment has stopped its holder. `None` if that was not tested, and `Some(None)`
+    /// if the lock passed on at once.
     pub deployment: Option<Option<Sighting>>,
     /// Whether a flush of Redis damaged the data. `None` if that was not tested, or if the data survived by chance.
     pub is_damaged_by_flush: Option<bool>,
@@ -29,6 +29,7 @@ impl Events {
     }
 }
 
+/// Returns [`Events::is_damaged_by_flush`]. Clean runs count as safe only if the fence does not depend on Redis.
 fn flush(design: &Design, options: &Options) -> Result<Option<bool>, ReviewError> {
     if !(FLUSH.is_of)(design.row().lock.family.aims) {
         return Ok(None);

@@ -1,4 +1,6 @@
 //! Runs the forms of the failover test, until each has shown how long its outage lasts.
+//!
+//! A *form* is one way to lose a server: which one, at which moment, and whether it dies for good or restarts.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::workload::{Pace, WORKLOADS};
@@ -27,7 +29,7 @@ pub(super) fn run_forms(
     hunt: &Hunt,
     options: &Options,
 ) -> Result<Vec<FaultTest>, ReviewError> {
-    // Scheduled clients ask too seldom to show how long the lock is unavailable.
+    // Scheduled clients try the lock too seldom to show how long it is unavailable.
     let mut design = design.clone();
     if design.row().workload.pace == Pace::AtEachTick {
         design.row = Row { fence: FenceMode::Off, workload: &WORKLOADS[0], ..design.row };
@@ -36,8 +38,8 @@ pub(super) fn run_forms(
     let mut tests: Vec<FaultTest> = Vec::new();
     for form in forms(&design, probe)? {
         // No outage is longer than one that never ends, and such runs are the slowest.
-        let fate = form.loss.map(|it| it.fate);
-        if fate.is_some() && tests.iter().any(|it| it.is_standstill && it.fate() == fate) {
+        let fate = form.loss.map(|loss| loss.fate);
+        if fate.is_some() && tests.iter().any(|test| test.is_standstill && test.fate() == fate) {
             continue;
         }
         let run = |experiment| {
@@ -46,6 +48,7 @@ pub(super) fn run_forms(
         };
         let mut test = run(form.experiment)?;
         record_standstill(&mut test, &design, probe)?;
+        // An outage that the end of its run cut short is only a lower bound, so it cannot show that the limit is met.
         for _ in 0..EXTENSIONS_MAX {
             if test.cut_off_outage_ns().zip(design.max_outage_ns()).is_some_and(|(ns, max_ns)| ns <= max_ns) {
                 test = run(outlasting(test, &design)?)?;
@@ -73,7 +76,7 @@ mod tests {
 
     fn design(lock: &str, settings: &str) -> Design {
         let mut given = Design::defaults();
-        settings.split_whitespace().for_each(|it| given.set(it).unwrap());
+        settings.split_whitespace().for_each(|setting| given.set(setting).unwrap());
         let row =
             Row { lock: catalogue::lock(lock).unwrap(), fence: FenceMode::Off, workload: &WORKLOADS[0] };
         Design::new(&given, row).unwrap()
@@ -88,7 +91,7 @@ mod tests {
         for lock in catalogue::built_in_locks() {
             let design = design(lock.name, "");
             let forms = losses(&design, &Probe::new(&design, None).unwrap()).unwrap();
-            let has = |fate| forms.iter().any(|it| it.loss.unwrap().fate == fate);
+            let has = |fate| forms.iter().any(|form| form.loss.unwrap().fate == fate);
             let expected = [design.has_lock() && lock.family.name != "dynamodb", design.has_lock()];
             assert_eq!([Fate::Dies, Fate::Restarts].map(has), expected, "{}", lock.name);
         }
@@ -105,7 +108,7 @@ mod tests {
                 let saved = Scenario::parse("t", "t", experiment.scenario.source_with_overrides()).unwrap();
                 assert_eq!(run(&saved), run(&experiment.scenario), "{lock}");
             }
-            let fitted = forms.iter().position(|it| it.experiment.scenario.is_builtin()).unwrap();
+            let fitted = forms.iter().position(|form| form.experiment.scenario.is_builtin()).unwrap();
             let [fitted, killed] = [fitted, fitted + 1].map(|index| run(&forms[index].experiment.scenario));
             assert!(
                 fitted.contains("PowerOff") && killed == fitted.replace("PowerOff", "Kill"),
@@ -126,10 +129,15 @@ mod tests {
             let (probe, hunt) = (Probe::new(&design, None).unwrap(), design.hunt(Property::Data).unwrap());
             assert_eq!(probe.helpers, helpers, "{lock}");
             let restart = ServerLoss { victim: Victim::Helper, fate: Fate::Restarts };
-            let forms = losses(&design, &probe).unwrap().into_iter().filter(|it| it.loss == Some(restart));
+            let forms =
+                losses(&design, &probe).unwrap().into_iter().filter(|form| form.loss == Some(restart));
             let run =
                 |form: Form| run_seeds(&design, form.experiment, 2, &hunt, &Options::default()).unwrap();
-            assert_eq!(forms.map(run).filter(|it| !it.result.lacks_fault()).count(), helpers.len(), "{lock}");
+            assert_eq!(
+                forms.map(run).filter(|test| !test.result.lacks_fault()).count(),
+                helpers.len(),
+                "{lock}"
+            );
         }
     }
 
@@ -140,8 +148,9 @@ mod tests {
                 .iter()
                 .filter_map(|name| catalogue::place(catalogue::lock(name).unwrap(), deployment.name))
         });
-        let locks =
-            catalogue::built_in_locks().chain(placed).filter(|it| it.profile().failover_setting.is_some());
+        let locks = catalogue::built_in_locks()
+            .chain(placed)
+            .filter(|lock| lock.profile().failover_setting.is_some());
         let settings = |waits_for_fsync| if waits_for_fsync { "redis_persistence=always" } else { "" };
         locks.map(|lock| design(lock.name, settings(lock.profile().waits_for_fsync))).collect()
     }
@@ -149,12 +158,13 @@ mod tests {
     #[test]
     #[ignore = "exhaustive: .ci/full runs it"]
     fn a_primary_dies_at_every_request_that_a_client_must_send() {
-        let designs = with_a_primary(&Vec::from_iter(catalogue::libraries().iter().map(|it| it.lock.name)));
+        let designs =
+            with_a_primary(&Vec::from_iter(catalogue::libraries().iter().map(|library| library.lock.name)));
         assert!(designs.len() > with_a_primary(&[]).len());
-        for design in designs.into_iter().map(|it| it.with_max_outage(MAX_OUTAGE_NS)) {
+        for design in designs.into_iter().map(|design| design.with_max_outage(MAX_OUTAGE_NS)) {
             let hunt = design.hunt(Property::Data).unwrap();
             let forms = forms_at_requests(&design, &Probe::new(&design, None).unwrap()).unwrap();
-            let fired = forms.into_iter().filter(|it| it.must_fire).map(|form| {
+            let fired = forms.into_iter().filter(|form| form.must_fire).map(|form| {
                 !run_seeds(&design, form.experiment, 3, &hunt, &Options::default())
                     .unwrap()
                     .result
@@ -180,11 +190,14 @@ mod tests {
             let design = limited(lock, settings);
             let (probe, hunt) = (Probe::new(&design, None).unwrap(), design.hunt(Property::Data).unwrap());
             let tests = run_forms(&design, &probe, SEEDS, &hunt, &Options::default()).unwrap();
-            let outage = |it: &FaultTest| {
-                (it.result.measure(Measure::OutageMaxMs).unwrap().value / 1_000, it.hits_replica())
+            let outage = |test: &FaultTest| {
+                (test.result.measure(Measure::OutageMaxMs).unwrap().value / 1_000, test.hits_replica())
             };
-            let worst = tests.iter().map(outage).max().unwrap();
-            assert!(seconds.contains(&worst.0) && worst.1 == is_replica, "{lock} {settings}: {worst:?}");
+            let worst @ (worst_seconds, hits_replica) = tests.iter().map(outage).max().unwrap();
+            assert!(
+                seconds.contains(&worst_seconds) && hits_replica == is_replica,
+                "{lock} {settings}: {worst:?}"
+            );
         }
     }
 

@@ -43,7 +43,8 @@ const FENCE: Key = optional("fence", Value::Name(Names::Fences), "\"version\"");
 const REQUIREMENTS: Key = optional("requirements", Value::Parameters, "{ max_outage = \"1min\" }");
 const MAX_OUTAGE: Key = optional("max_outage", Value::Line, "\"1min\"");
 const ACCEPTS_LOSS: Key = optional("accept_server_loss", Value::Flag, "true");
-const REQUIRED: [&str; 2] = [MAX_OUTAGE.name, ACCEPTS_LOSS.name];
+/// The keys of the table `[requirements]`.
+const REQUIREMENT_KEYS: [&str; 2] = [MAX_OUTAGE.name, ACCEPTS_LOSS.name];
 const KEYS: [Key; 9] =
     [FORMAT_KEY, LOCK, LIBRARY, STORAGE, SEPARATE, WORKLOAD, FENCE, keys::PARAMETERS, REQUIREMENTS];
 
@@ -87,10 +88,10 @@ impl Design {
             FORMAT_KEY.line(),
             format!("{} = {}", subject.name, quoted(row.lock.name)),
             match self.storage {
-                Some(it) if self.is_separate => {
-                    format!("storage = {}\n{}", quoted(it.name()), SEPARATE.line())
+                Some(storage) if self.is_separate => {
+                    format!("storage = {}\n{}", quoted(storage.name()), SEPARATE.line())
                 }
-                Some(it) => format!("storage = {}", quoted(it.name())),
+                Some(storage) => format!("storage = {}", quoted(storage.name())),
                 None => format!("# {}", STORAGE.line()),
             },
             format!("workload = {}", quoted(row.workload.name)),
@@ -98,12 +99,14 @@ impl Design {
             format!("fence = {}", quoted(fence_label(row.fence))),
             "\n[parameters]".to_owned(),
         ];
-        let line = |it: &Parameter| format!("{} = {}", it.name, it.literal());
+        let line = |parameter: &Parameter| format!("{} = {}", parameter.name, parameter.literal());
         lines.extend(overrides(&self.scenario).map(line));
         let lease = self.parameters().get("lease").filter(|_| catalogue::behaviour::has_lease(row.lock));
-        let defaults =
-            lease.into_iter().chain(self.parameters().get("work")).filter(|it| !self.sets(&it.name));
-        lines.extend(defaults.map(|it| format!("# {}", line(it))));
+        let defaults = lease
+            .into_iter()
+            .chain(self.parameters().get("work"))
+            .filter(|parameter| !self.sets(&parameter.name));
+        lines.extend(defaults.map(|parameter| format!("# {}", line(parameter))));
         lines.push("\n[requirements]".to_owned());
         lines.push(match self.max_outage_ns {
             Some(ns) => format!("max_outage = {}", quoted(&written_duration(ns as i64))),
@@ -114,6 +117,7 @@ impl Design {
     }
 }
 
+/// Reads a design, and reports each problem to `reader`. A design can be returned even if there are problems.
 fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Design> {
     let mut file = Section::new("a design file", keys::names(&KEYS), table, 0..0);
     format(reader, &mut file, table)?;
@@ -125,7 +129,7 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Desig
         [LOCK, LIBRARY, STORAGE, SEPARATE, WORKLOAD, FENCE, keys::PARAMETERS, REQUIREMENTS]
             .map(|key| file.take(&key));
     // A key at the top level that belongs in a table is not a misspelling.
-    for name in all_known().iter().map(|it| it.name).chain(REQUIRED) {
+    for name in all_known().iter().map(|parameter| parameter.name).chain(REQUIREMENT_KEYS) {
         if let Some((key, _)) = table.get_key_value(name) {
             reader.report(misplaced(name, key.span())?);
             return None;
@@ -138,29 +142,31 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Desig
         let piece = reader.string(&entry, "the name of a storage system")?;
         let storage = piece.text.parse::<Storage>().ok();
         if storage.is_none() {
-            reader.unknown(&piece, "storage", &Vec::from_iter(Storage::ALL.iter().map(|it| it.name())));
+            reader.unknown(&piece, "storage", &Vec::from_iter(Storage::ALL.iter().map(|known| known.name())));
         }
         Some((storage?, piece.at))
     });
     let separate = separate.filter(|entry| reader.boolean(entry) == Some(true));
-    let workload =
-        one_of(reader, workload, &Vec::from_iter(WORKLOADS.iter().map(|it| it.name)), catalogue::workload);
+    let workload_names = Vec::from_iter(WORKLOADS.iter().map(|workload| workload.name));
+    let workload = one_of(reader, workload, &workload_names, catalogue::workload);
     let fence = one_of(reader, fence, &Vec::from_iter(fence_labels()), catalogue::fence);
     let settings = settings(reader, parameters.as_ref(), lock);
-    let (max_outage_ns, accepted) = requirements.map(|entry| required(reader, &entry)).unwrap_or_default();
+    let (max_outage_ns, accepted) =
+        requirements.map(|entry| read_requirements(reader, &entry)).unwrap_or_default();
     let (lock, (scenario, spans)) = lock.zip(settings).filter(|_| reader.problems.is_empty())?;
 
     let name = |piece: &Piece<'_>| piece.text.to_owned();
-    let default_workload = storage.as_ref().and_then(|(it, _)| it.default_workload()).map(str::to_owned);
+    let default_workload =
+        storage.as_ref().and_then(|(storage, _)| storage.default_workload()).map(str::to_owned);
     let filter = RowFilter {
         locks: vec![lock.name.to_owned()],
         fences: vec![fence.as_ref().map_or(fence_label(FenceMode::Off).to_owned(), name)],
         workloads: Vec::from_iter(workload.as_ref().map(name).or(default_workload)),
         ..RowFilter::default()
     };
-    let at_fence = fence.or(workload).map_or(0..0, |it| it.at);
+    let at_fence = fence.or(workload).map_or(0..0, |piece| piece.at);
     let (row, _) = or_report(reader, at_fence, Selection::of(&scenario, &filter))?.rows[0];
-    let span_of = |name: &str| spans.iter().find(|(it, _)| *it == name).map_or(0..0, |(_, at)| at.clone());
+    let span_of = |name: &str| spans.iter().find(|(set, _)| *set == name).map_or(0..0, |(_, at)| at.clone());
     for setting in overrides(&scenario) {
         if let Some(why) = refusal(&scenario, row, setting) {
             let message = format!("`{}` does not apply to {}", setting.name, lock.name);
@@ -185,6 +191,7 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Desig
     }
 }
 
+/// Returns the first table, key or string that exceeds [`SIZE_MAX`], as a problem.
 fn oversized<'t>(table: &'t DeTable<'t>) -> Option<Problem> {
     let problem = |at, what| Some(Problem::new(at, format!("a design file takes at most {SIZE_MAX} {what}")));
     entries(table).into_iter().enumerate().find_map(|(index, entry)| match entry.value {
@@ -201,7 +208,7 @@ fn format(reader: &mut Reader<'_>, file: &mut Section<'_>, table: &DeTable<'_>) 
     let problem = match file.take(&FORMAT_KEY) {
         Some(entry) if entry.value.as_str() == Some(FORMAT) => return Some(()),
         entry if table.contains_key(keys::LOCKS.name) && table.contains_key(keys::TITLE.name) => {
-            Problem::new(entry.map_or(0..0, |it| it.at), "this is a scenario file, not a design")
+            Problem::new(entry.map_or(0..0, |entry| entry.at), "this is a scenario file, not a design")
                 .help(format!("run it with `fencepost scenario` or `fencepost suite`\n{TEMPLATE_HINT}"))
         }
         Some(entry) => Problem::new(entry.at, "unsupported format")
@@ -213,6 +220,7 @@ fn format(reader: &mut Reader<'_>, file: &mut Section<'_>, table: &DeTable<'_>) 
     None
 }
 
+/// Returns the lock that the key `lock` or `library` names. A file must have exactly one of them.
 fn subject<'t>(
     reader: &mut Reader<'t>,
     lock: Option<Entry<'t>>,
@@ -235,6 +243,7 @@ fn subject<'t>(
             Problem::new(entry.key_at, "a design has a `lock` or a `library`, not both")
                 .help("a library brings its own lock, so remove `lock`")
         }
+        // The key may be there with a misspelling, which has been reported.
         (None, None) if !reader.problems.is_empty() => return None,
         (None, None) => Problem::new(0..0, "a design file needs the key `library` or `lock`")
             .help(format!("for example: {}", LIBRARY.line())),
@@ -243,6 +252,7 @@ fn subject<'t>(
     None
 }
 
+/// Reads a name, and reports it if `find` does not know it. `names` are the suggestions.
 fn one_of<'t, T>(
     reader: &mut Reader<'t>,
     entry: Option<Entry<'t>>,
@@ -275,12 +285,12 @@ fn settings<'t>(
     let before = reader.problems.len();
     let keys = Vec::from_iter(entries(table).into_iter().map(|entry| entry.key));
     for entry in entries(table) {
+        // A key can be a library's own name for a setting, which may stand for several parameters.
         let flags = match own_names::translate(&locks, entry.key, &reader.text[entry.at.clone()]) {
             Some(Ok(_)) if own_names::is_overridden(&locks, entry.key, &keys) => None,
             Some(flags) => or_report(reader, entry.at.clone(), flags),
-            None if known(entry.key).is_some() => {
-                numbers::parameter(reader, &entry).map(|it| vec![format!("{}={}", it.name, it.written)])
-            }
+            None if known(entry.key).is_some() => numbers::parameter(reader, &entry)
+                .map(|parameter| vec![format!("{}={}", parameter.name, parameter.written)]),
             None => {
                 reader.report(misplaced(entry.key, entry.key_at.clone()).unwrap_or_else(|| {
                     Problem::new(entry.key_at.clone(), format!("there is no parameter `{}`", entry.key))
@@ -291,7 +301,7 @@ fn settings<'t>(
         };
         for flag in flags.unwrap_or_default() {
             let name = flag.split('=').next().unwrap_or_default().to_owned();
-            if spans.iter().any(|(it, _)| *it == name) {
+            if spans.iter().any(|(earlier, _)| *earlier == name) {
                 reader.report(
                     Problem::new(entry.key_at.clone(), format!("`{name}` is set twice")).help("remove one"),
                 );
@@ -306,23 +316,23 @@ fn settings<'t>(
 /// Says where a key belongs, or returns `None` if it belongs nowhere.
 fn misplaced(name: &str, at: Range<usize>) -> Option<Problem> {
     let place = match name {
-        _ if REQUIRED.contains(&name) => "below `[requirements]`",
-        _ if KEYS.iter().any(|it| it.name == name) => "above `[parameters]`",
+        _ if REQUIREMENT_KEYS.contains(&name) => "below `[requirements]`",
+        _ if KEYS.iter().any(|key| key.name == name) => "above `[parameters]`",
         _ => known(name).map(|_| "below `[parameters]`")?,
     };
     Some(Problem::new(at, format!("`{name}` is in the wrong table")).help(format!("move it {place}")))
 }
 
 /// Returns the outage limit in nanoseconds, and the place at which the file accepts the loss of its server.
-fn required<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> (Option<u64>, Option<Range<usize>>) {
+fn read_requirements<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> (Option<u64>, Option<Range<usize>>) {
     let DeValue::Table(table) = entry.value else {
         reader.wrong_type(entry, "a table, headed `[requirements]`");
         return (None, None);
     };
-    let mut section = Section::new("`[requirements]`", REQUIRED, table, entry.at.clone());
+    let mut section = Section::new("`[requirements]`", REQUIREMENT_KEYS, table, entry.at.clone());
     let [limit, accepted] = [MAX_OUTAGE, ACCEPTS_LOSS].map(|key| section.take(&key));
-    let stray = entries(table).into_iter().filter(|it| !REQUIRED.contains(&it.key));
-    match stray.filter_map(|it| misplaced(it.key, it.key_at)).next() {
+    let mut strays = entries(table).into_iter().filter(|entry| !REQUIREMENT_KEYS.contains(&entry.key));
+    match strays.find_map(|stray| misplaced(stray.key, stray.key_at)) {
         Some(problem) => reader.report(problem),
         None => section.finish(reader),
     }

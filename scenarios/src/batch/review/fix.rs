@@ -11,6 +11,7 @@ use crate::file::change::Change;
 use crate::verdict::Remedy;
 use crate::verdict::proof::Proof;
 
+/// The search for changes ends after this many rejected candidates, or once this many of them have taken a hunt.
 const CANDIDATES_MAX: usize = 12;
 const HUNTS_MAX: usize = 5;
 
@@ -39,6 +40,7 @@ impl Candidate {
 }
 
 impl Review {
+    /// Tests changes to the original design until one passes, and then the other approaches, such as a row lock.
     pub(super) fn search(
         &mut self,
         stage: Stage,
@@ -46,6 +48,7 @@ impl Review {
         options: &Options,
         progress: &dyn Fn(&Design),
     ) -> Result<(), ReviewError> {
+        // The reflexes are what teams try first. They are tested to say whether they are enough, and are not extended.
         let reflexes = self.original.evidence().reflexes();
         let mut queue = [reflexes.clone(), extensions(&[], &self.original, advisor)].concat();
         while let Some((changes, design)) = self.next_candidate(&queue) {
@@ -53,7 +56,7 @@ impl Review {
             let candidate = self.test(changes, &design, options)?;
             // A short timeout meets any limit, at the price of the jobs that wait their turn.
             if abandoned_jobs(&candidate.assessment) > 0 && abandoned_jobs(&self.original) == 0 {
-                queue.retain(|it| *it != candidate.changes);
+                queue.retain(|changes| *changes != candidate.changes);
                 continue;
             }
             if candidate.is_accepted(&self.original) {
@@ -94,8 +97,10 @@ impl Review {
             }
         }
         if !assessment.needs_fix() && !self.original.evidence().is_evaded_by(assessment.evidence()) {
-            let earlier = self.rejected.iter().map(|it| &it.assessment).chain([&self.original]);
-            earlier.for_each(|it| assessment.retry_stall_of(it));
+            for rejected in &self.rejected {
+                assessment.retry_stall_of(&rejected.assessment);
+            }
+            assessment.retry_stall_of(&self.original);
             assessment.search_stalls(options)?;
             if !assessment.needs_fix() {
                 assessment.challenge(Some(&self.original), options)?;
@@ -109,16 +114,17 @@ impl Review {
 
     /// Returns the smallest valid candidate that is untested, or `None` if there is none or the budget is used up.
     fn next_candidate(&self, queue: &[Vec<Change>]) -> Option<(Vec<Change>, Design)> {
-        let hunts = self.rejected.iter().filter(|it| it.assessment.hunt.is_some()).count();
+        let hunts = self.rejected.iter().filter(|candidate| candidate.assessment.hunt.is_some()).count();
         if self.rejected.len() >= CANDIDATES_MAX || hunts >= HUNTS_MAX {
             return None;
         }
-        let mut untested =
-            Vec::from_iter(queue.iter().filter(|it| self.rejected.iter().all(|old| old.changes != **it)));
+        let is_rejected = |changes: &[Change]| self.rejected.iter().any(|old| old.changes == changes);
+        let mut untested = Vec::from_iter(queue.iter().filter(|changes| !is_rejected(changes)));
         untested.sort_by_key(|changes| self.original.evidence().effort(changes));
         untested.into_iter().find_map(|changes| {
-            let design =
-                changes.iter().try_fold(self.original.design.clone(), |design, it| design.with(it))?;
+            let design = changes
+                .iter()
+                .try_fold(self.original.design.clone(), |design, change| design.with(change))?;
             Some((changes.clone(), design))
         })
     }
@@ -129,10 +135,12 @@ fn abandoned_jobs(assessment: &Assessment) -> u64 {
     assessment.baseline.result.tally(Count::JobsGivenUp).seeds
 }
 
+/// Returns the next candidates: `changes`, with which `failed` was tested, and one more change against its defects.
 fn extensions(changes: &[Change], failed: &Assessment, advisor: Advisor) -> Vec<Vec<Change>> {
     // A failure without a fault is fixed first, so the advice for any other would only distract.
     let relevant = if failed.evidence().is_broken_at_rest() { 1 } else { usize::MAX };
-    let advised = failed.failures().take(relevant).map(|it| advisor(&it)).find(|it| !it.is_empty());
+    let advised =
+        failed.failures().take(relevant).map(|failure| advisor(&failure)).find(|fixes| !fixes.is_empty());
     let shortening = failed.outage_remedy.iter().flat_map(Remedy::worth_reviewing).collect();
     failed.evidence().extensions(changes, advised.unwrap_or_default(), shortening)
 }

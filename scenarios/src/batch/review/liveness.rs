@@ -54,18 +54,18 @@ impl Assessment {
     /// Adopts the liveness failure that the search found in another variant, if this one has it too. A short search
     /// with other settings may well miss it.
     pub(super) fn retry_stall_of(&mut self, other: &Assessment) {
-        let found =
-            matches!(other.stall(), Some(StallSource::Search(_))).then(|| other.outage_run()).flatten();
-        let row = self.design.row();
-        let Some(Failure { mut scenario, example, .. }) =
-            found.filter(|it| it.row.lock.family == row.lock.family)
-        else {
+        if !matches!(other.stall(), Some(StallSource::Search(_))) {
             return;
-        };
-        let is_valid = self.design.run_settings().iter().all(|it| scenario.set(it).is_ok());
+        }
+        let Some(Failure { mut scenario, example, row: other_row }) = other.outage_run() else { return };
+        let row = self.design.row();
+        if other_row.lock.family != row.lock.family {
+            return;
+        }
+        let is_valid = self.design.run_settings().iter().all(|setting| scenario.set(setting).is_ok());
         let stalls = || {
             run_with_liveness(&scenario.run_config(row, example.seed))
-                .is_ok_and(|(_, it)| it.verdict() == Verdict::Fail)
+                .is_ok_and(|(_, liveness)| liveness.verdict() == Verdict::Fail)
         };
         if self.stall().is_none() && is_valid && stalls() {
             (self.liveness_hunt, self.outage_remedy) =
@@ -87,22 +87,24 @@ impl Assessment {
     /// Returns the idle time before the client's first TCP keepalive, in nanoseconds, if nothing else ends its wait on
     /// a connection that the server has lost.
     pub fn keepalive_ns(&self) -> Option<i64> {
-        self.untimed_requests()?.keepalive.map(|it| nanos(it.idle))
+        self.untimed_requests()?.keepalive.map(|keepalive| nanos(keepalive.idle))
     }
 
+    /// Returns the client's request policy, if its requests never time out.
     fn untimed_requests(&self) -> Option<RequestPolicy> {
         let config = self.design.scenario.run_config(self.design.row(), 0);
-        Some(config.request_policy()).filter(|it| it.timeout == Timeout::Never)
+        Some(config.request_policy()).filter(|policy| policy.timeout == Timeout::Never)
     }
 
     /// Returns the simplest liveness failure under a fault, if there is one.
     pub fn stall(&self) -> Option<StallSource<'_>> {
-        let dead = self.outage.filter(|it| it.is_open).map(|_| StallSource::DeadHolder);
-        let scripted = self.faults.iter().chain(&self.failovers).find(|it| it.result.liveness_failures > 0);
-        let found = self.liveness_hunt.iter().flat_map(|it| &it.findings);
+        let dead = self.outage.filter(|outage| outage.is_open).map(|_| StallSource::DeadHolder);
+        let scripted =
+            self.faults.iter().chain(&self.failovers).find(|test| test.result.liveness_failures > 0);
+        let found = self.liveness_hunt.iter().flat_map(|report| &report.findings);
         let found = found
-            .filter(|it| it.counterexample.error.is_none())
-            .min_by_key(|it| it.counterexample.faults.len());
+            .filter(|finding| finding.counterexample.error.is_none())
+            .min_by_key(|finding| finding.counterexample.faults.len());
         dead.or(scripted.map(StallSource::Test)).or(found.map(StallSource::Search))
     }
 
@@ -134,10 +136,11 @@ impl Assessment {
                 row: self.design.row(),
                 example: Example::of(finding.counterexample.seed),
             }),
-            // The clients of these runs keep asking, so they would show another outage.
+            // The clients of these runs keep trying the lock, so they would show another outage.
             None if self.skips_tick => None,
-            None if self.defects().iter().any(|it| it.is_outage()) => {
-                match self.evidence().outages().max_by_key(|(_, outage)| *outage)?.0 {
+            None if self.defects().iter().any(|defect| defect.is_outage()) => {
+                let (test_of_longest, _) = self.evidence().outages().max_by_key(|(_, outage)| *outage)?;
+                match test_of_longest {
                     None => self.holder_dies(),
                     Some(test) if test.test == Test::Pause => self.holder_pauses(),
                     // The loss of the only server needs no diagnosis, and no setting shortens it.
@@ -155,7 +158,7 @@ impl Assessment {
     pub fn scripted_outage(&self) -> Option<Failure> {
         let is_defect = match self.stall() {
             Some(source) => !matches!(source, StallSource::Search(_)),
-            None => self.defects().iter().any(|it| it.is_outage()),
+            None => self.defects().iter().any(|defect| defect.is_outage()),
         };
         is_defect.then(|| self.outage_run()).flatten()
     }

@@ -1,7 +1,7 @@
 //! Provokes the first step of a counterexample in which two holders have the same token.
 //!
-//! Random faults often make a token fall, which a fence survives. Only an exact repeat defeats it, and each source of tokens
-//! repeats in its own way:
+//! Random faults often make a token fall, which a fence survives. Only an exact repeat defeats it, and each source of
+//! tokens repeats in its own way:
 //!
 //! ```text
 //! a clock                   -> the next holder's clock is behind by the time between the two grants
@@ -72,6 +72,8 @@ fn suspend_after_grant(hunt: &Hunt, base: &Trial) -> Option<Trial> {
             entries.iter().find(|entry| matches!(&entry.event, Event::Ok(op) if op.f == F::Acquire))?;
         Some(grant.time_ns as i64)
     };
+    // A first run measures when the next holder gets the lock, by leaving the first one suspended until long after
+    // that.
     let endless = suspension(4 * base[Knob::Lease].high + TAKEOVER_NS)?;
     let mut trial = suspension(first_grant_ns(&endless)? - first_grant_ns(base)? + 100 * MS)?;
     // Otherwise its next renewal or its monitor would report the loss before it writes.
@@ -88,7 +90,8 @@ fn suspend_after_grant(hunt: &Hunt, base: &Trial) -> Option<Trial> {
 fn promote_stragglers(hunt: &Hunt, base: &Trial, servers: &[String]) -> Vec<Trial> {
     let mut trials = Vec::new();
     for straggler in servers {
-        // The absence of a primary must outlast a failover. A replica that is away for so long may not stand for election.
+        // The absence of a primary must outlast a failover. A replica that is away for so long may not stand for
+        // election.
         for absence_ns in [SECOND, TAKEOVER_NS] {
             trials.extend(promote_straggler(hunt, base, servers, straggler, absence_ns));
         }
@@ -96,6 +99,8 @@ fn promote_stragglers(hunt: &Hunt, base: &Trial, servers: &[String]) -> Vec<Tria
     trials
 }
 
+/// Isolates `straggler` until the first write, and then cuts the power of all other servers. The first holder starts
+/// once the straggler has been isolated for `absence_ns`.
 fn promote_straggler(
     hunt: &Hunt,
     base: &Trial,

@@ -6,6 +6,7 @@ use crate::definition::selection::Selection;
 use crate::execution::runner::{Options, run_scenario};
 use crate::experiment::Experiment;
 
+/// Runs one scripted test in `seeds` seeds. `hunt` only names the cause and the blame of the first harmed run.
 pub(super) fn run_seeds(
     design: &Design,
     Experiment { test, scenario, lacks_replica }: Experiment,
@@ -19,10 +20,11 @@ pub(super) fn run_seeds(
     let failing = result.first_harmed_seed().map(|seed| scenario.run_config(design.row(), seed));
     let violation =
         failing.and_then(|config| hunt.observe_alone(&config, None)?.violations.into_iter().next());
-    let (cause, blame) = violation.map_or((None, None), |it| (Some(it.cause), it.blame));
+    let (cause, blame) = violation.map_or((None, None), |violation| (Some(violation.cause), violation.blame));
     Ok(FaultTest { cause, blame, ..FaultTest::new(design, test, scenario, lacks_replica, result) })
 }
 
+/// Runs a hunt to the end of its budget, and returns its report.
 pub(super) fn finished(hunt: &Hunt, mut report: Report, options: &Options) -> Result<Report, ReviewError> {
     hunt.run(&mut report, options, &mut |_| {})?;
     report.complete.then_some(report).ok_or(ReviewError::Interrupted)

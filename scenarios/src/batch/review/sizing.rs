@@ -87,7 +87,7 @@ impl Design {
         };
         let exposure = if probe.is_outlasted() || probe.overlaps(INSTANTS - 1, 0)? {
             Exposure::WithoutPause
-        } else if granted_ns == 0 && probe.outage(&PAUSE)?.is_some_and(|it| it.is_open) {
+        } else if granted_ns == 0 && probe.outage(&PAUSE)?.is_some_and(|outage| outage.is_open) {
             Exposure::NeverExpires
         } else {
             exposure(&probe, pauses_ns, options)?
@@ -96,16 +96,21 @@ impl Design {
     }
 }
 
+/// Replays the pauses at each of the [`INSTANTS`] of a job, and averages the number that admit a second holder.
 fn exposure(probe: &Probe, pauses_ns: &[i64], options: &Options) -> Result<Exposure, ReviewError> {
     let pool = options.pool(INSTANTS.into()).map_err(RunError::from)?;
-    let counts = in_order(&pool, &Vec::from_iter(0..INSTANTS), |it| Some(overlapping(probe, *it, pauses_ns)));
+    let counts = in_order(&pool, &Vec::from_iter(0..INSTANTS), |instant| {
+        Some(overlapping(probe, *instant, pauses_ns))
+    });
     let counts: Vec<usize> = counts.into_iter().collect::<Result<_, _>>()?;
     let expected = counts.iter().sum::<usize>() as f64 / f64::from(INSTANTS);
-    let most = counts.into_iter().max().filter(|it| *it > 0);
+    let most = counts.into_iter().max().filter(|count| *count > 0);
     Ok(most.map_or(Exposure::NoData, |pauses| Exposure::Overlaps { expected, pauses }))
 }
 
-/// Counts the pauses that admit a second holder if they begin at `instant`, by bisecting their durations.
+/// Counts the pauses that admit a second holder if they begin at `instant`.
+///
+/// It bisects their durations, on the assumption that a pause admits one if a shorter pause does.
 fn overlapping(probe: &Probe, instant: u32, pauses_ns: &[i64]) -> Result<usize, ReviewError> {
     let (mut doubtful, mut count) = (pauses_ns, 0);
     while let (Some(&shortest), Some(&longest)) = (doubtful.first(), doubtful.last()) {

@@ -1,7 +1,8 @@
 //! Steers runs along the model's counterexample, if the other searches have not reproduced it.
 //!
-//! Its steps must interleave within milliseconds, which random faults rarely achieve. But a run is deterministic, so one
-//! run can measure when the next holder is about to write, and a second can resume the first holder at just that time.
+//! Its steps must interleave within milliseconds, which random faults rarely achieve. But a run is deterministic, so
+//! one run can measure when the next holder is about to write, and a second can resume the first holder at just that
+//! time.
 
 use fencepost_checker::history::RetryPolicy;
 use fencepost_models::harness::messages::run_listing_messages;
@@ -15,8 +16,8 @@ use crate::batch::hunt::trial::{Knob, Trial};
 use crate::definition::fault::PAUSE;
 use crate::syntax::quantity::{MS, SECOND};
 
-/// The writes whose sender is tried as the stale holder. A counter that restarts can skip the first tokens, because failed
-/// attempts use them up, so only that of a later write then repeats.
+/// The writes whose sender is tried as the stale holder. A counter that restarts can skip the first tokens, because
+/// failed attempts use them up, so only that of a later write then repeats.
 const STALE_WRITES: [i64; 4] = [1, 2, 3, 16];
 /// The time between two steps whose order matters. A ledger can restart, and a client reconnect, within it.
 const STEP_NS: i64 = 300 * MS;
@@ -44,6 +45,9 @@ pub(super) fn overlaps(hunt: &Hunt, base: &Trial, restarts_ledger: bool) -> Vec<
 }
 
 /// Pauses the sender of the `write`-th write until the next holder is about to write, and that one for a step longer.
+///
+/// With `restarts_ledger`, the ledger also restarts between the next holder's read and the stale write, so that a fence
+/// in memory forgets its highest token.
 pub(super) fn overlap(hunt: &Hunt, base: &Trial, write: i64, restarts_ledger: bool) -> Option<Trial> {
     let pause =
         |write, ns| Fault { what: PAUSE, target: holder(), when: before_write(write), lasts_ns: Some(ns) };

@@ -1,8 +1,8 @@
-//! Scenarios in which the first holder stops for good while another client waits: during its job, or in the middle of an
-//! operation on the lock.
+//! Scenarios in which the first holder stops for good while another client waits: during its job, or in the middle of
+//! an operation on the lock.
 //!
-//! An operation of several requests can leave more behind than a lease. A transaction on a lease row, for example, keeps
-//! that row locked until the database ends the session.
+//! An operation of several requests can leave more behind than a lease. A transaction on a lease row, for example,
+//! keeps that row locked until the database ends the session.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::harness::config::RunConfig;
@@ -43,12 +43,13 @@ pub(super) fn mid_operation(
     kind: &FaultKind,
     at_work: Option<Outage>,
 ) -> Result<MidOperation, ReviewError> {
-    let is_within_limit = |it: &Outage| !design.is_exceeded_by(*it);
+    let is_within_limit = |outage: &Outage| !design.is_exceeded_by(*outage);
     let applies = design.has_lock() && design.max_outage_ns().is_some();
-    let Some(at_work) = at_work.filter(|it| applies && is_within_limit(it)) else {
+    // A design that already exceeds its limit needs no worse case.
+    let Some(at_work) = at_work.filter(|outage| applies && is_within_limit(outage)) else {
         return Ok(MidOperation::default());
     };
-    let [work, limit] = probe.work_and_limit().map(|it| nanos(it).min(DURATION_MAX));
+    let [work, limit] = probe.work_and_limit().map(|time| nanos(time).min(DURATION_MAX));
     let stopped_at = |event: &str, occurrence: i64| {
         let mut run = stopped(design, kind, "client", at_event(event, Span::exactly(occurrence)))?;
         // The team's own values could end the wait, or the run, before the outage ends.
@@ -56,9 +57,11 @@ pub(super) fn mid_operation(
         load.into_iter().try_for_each(|(name, value)| run.scenario.set_to(name, Span::exactly(value)))?;
         Ok::<_, ReviewError>((run.scenario.run_config(run.row, run.example.seed), run))
     };
-    let calm = RunConfig { faults: Vec::new(), ..stopped_at("grant", 1)?.0 };
+    let (stopped_at_grant, _) = stopped_at("grant", 1)?;
+    let calm = RunConfig { faults: Vec::new(), ..stopped_at_grant };
     let (responses, has_released) = responses(&calm);
     let (mut is_tested, mut worst) = (has_released && !responses.is_empty(), None);
+    // An outage within the limit is reported only if it is more than a tenth longer than the one during a job.
     let mut longest_ns = at_work.ns + at_work.ns / 10;
     for (event, occurrence) in responses {
         let (config, run) = stopped_at(event, occurrence)?;
@@ -74,6 +77,7 @@ pub(super) fn mid_operation(
     Ok(MidOperation { is_tested, worst })
 }
 
+/// Returns a run of two clients with one job each, in which a permanent fault stops the one with `role`.
 fn stopped(design: &Design, kind: &FaultKind, role: &str, at: Trigger<Span>) -> Result<Failure, ReviewError> {
     let row = Row { fence: FenceMode::Off, workload: &WORKLOADS[0], ..design.row() };
     let builder =
@@ -96,7 +100,7 @@ mod tests {
 
     fn limited(lock: &str, settings: &str) -> Design {
         let mut given = Design::defaults();
-        settings.split_whitespace().chain(["lease=20s"]).for_each(|it| given.set(it).unwrap());
+        settings.split_whitespace().chain(["lease=20s"]).for_each(|setting| given.set(setting).unwrap());
         let row =
             Row { lock: catalogue::lock(lock).unwrap(), fence: FenceMode::Cas, workload: &WORKLOADS[0] };
         Design::new(&given, row).unwrap().with_max_outage(60_000_000_000)

@@ -220,9 +220,11 @@ fn a_long_failover_is_fixed_by_the_setting_that_causes_it() {
 #[test]
 fn a_changed_design_repeats_each_run_that_its_original_failed() {
     let (original, longer) = (headlines(&design("redis", "off", "")), design("redis", "off", "lease=11s"));
-    let [alone, with_original] = [None, Some(&original)].map(|it| {
+    let [alone, with_original] = [None, Some(&original)].map(|original| {
         let changed = headlines(&longer);
-        Vec::from_iter(changed.failures_to_repeat(it).into_iter().map(|it| (it.seed, it.faults)))
+        Vec::from_iter(
+            changed.failures_to_repeat(original).into_iter().map(|trial| (trial.seed, trial.faults)),
+        )
     });
     assert!(original.failures().count() >= 3);
     for failure in original.failures() {

@@ -1,4 +1,8 @@
-//! Answers "would this `--set` fix it?" by running a lock with and without it, under the scenario's fault and under others.
+//! Shows what the overrides of a scenario (`--set`) change, by running a lock with and without them.
+//!
+//! A setting can stop one fault and still fail under a similar one. So the table has a line for the scenario's own
+//! fault, one for each stronger fence, and further ones for *neighbouring* faults, such as a power loss in place of a
+//! kill, and for the headline faults of a review.
 
 use fencepost_checker::analysis::Line as Guarantee;
 use fencepost_checker::history::FenceMode;
@@ -25,8 +29,8 @@ use crate::verdict::proof::{Proof, Theorem};
 const SEEDS_MAX: u64 = 100;
 
 impl Comparison {
-    /// Compares the results of a scenario, whose rows `wanted` has selected, with those that it has without its overrides.
-    /// Returns `None` if there are none, or if the runs are interrupted. `tick` is called after each run.
+    /// Compares the results of a scenario, whose rows `wanted` has selected, with those that it has without its
+    /// overrides. Returns `None` if there are none, or if the runs are interrupted. `tick` is called after each run.
     ///
     /// # Errors
     /// [`RunError`].
@@ -57,7 +61,14 @@ struct Comparer<'a> {
     tick: &'a (dyn Fn() + Sync),
 }
 
+/// A headline fault that is fitted to one side of the comparison.
+struct Headline {
+    side: Side,
+    is_restart: bool,
+}
+
 impl Comparer<'_> {
+    /// Builds the table. One lock gets all of its lines, and each other lock gets one.
     fn compare(&self) -> Result<Comparison, RunError> {
         let all = distinct(self.results.rows.iter().map(|result| result.row.lock));
         let (mut locks, mut unconcerned): (Vec<_>, Vec<_>) =
@@ -71,6 +82,7 @@ impl Comparer<'_> {
         weakest.dedup_by_key(|result| (result.row.lock, result.row.workload));
         let lines = weakest.iter().map(|result| self.line_of(result, Condition::Lock(result.row.lock)));
         let mut others = lines.collect::<Result<Vec<_>, _>>()?;
+        // Among locks that have changed alike, the scenario's focus wins. The unlocked baseline comes last.
         let rank = |index: &usize| {
             let lock = weakest[*index].row.lock;
             let is_focus =
@@ -78,14 +90,15 @@ impl Comparer<'_> {
             (lock.is_unlocked(), !others[*index].has_changed(), !is_focus, others[*index].interest())
         };
         let position = (0..others.len()).min_by_key(rank).expect("a selection has a row");
-        let (row, own) =
-            (weakest[position].row, Line { condition: Condition::Own, ..others.remove(position) });
+        let row = weakest[position].row;
+        let own = Line { condition: Condition::Own, ..others.remove(position) };
         others.retain(|line| line.after.as_ref().is_some_and(|result| result.row.workload == row.workload));
 
         let (seeds, mut lines) = (own.seeds().min(SEEDS_MAX), vec![own]);
         let fenced = Vec::from_iter(
             self.results.rows.iter().filter(|result| Row { fence: row.fence, ..result.row } == row),
         );
+        // The first of them is `row` itself.
         for result in &fenced[1..] {
             lines.push(self.line_of(result, Condition::Fenced(result.row.fence))?);
         }
@@ -172,18 +185,20 @@ impl Comparer<'_> {
         Ok(run_scenario(&side.scenario, &selection, self.options, self.tick)?.rows.remove(0))
     }
 
-    /// Pairs a known result with that of the same fault without the overrides.
+    /// Returns the line of a result that has already run, paired with that of the same fault without the overrides.
     fn line_of(&self, after: &RowResult, condition: Condition) -> Result<Line, RunError> {
         let before = self.before(after.row).filter(|before| !self.is_swapped(before.row, after.row));
         let before = before.map(|side| self.run(&side, after.seeds)).transpose()?;
         Ok(Line { condition, before, after: Some(after.clone()) })
     }
 
+    /// Runs both sides of a line, first without the overrides and then with them.
     fn line(&self, condition: Condition, sides: [Option<&Side>; 2], seeds: u64) -> Result<Line, RunError> {
         let [before, after] = sides.map(|side| side.map(|side| self.run(side, seeds)).transpose());
         Ok(Line { condition, before: before?, after: after? })
     }
 
+    /// Runs the faults that differ slightly from the scenario's own.
     fn neighbours(&self, sides: [&Side; 2], seeds: u64) -> Result<Vec<Line>, RunError> {
         let ([before, after], mut lines) = (sides, Vec::new());
         if self.is_swapped(before.row, after.row) {
@@ -199,11 +214,13 @@ impl Comparer<'_> {
         for condition in neighbours::conditions(sides) {
             lines.extend(run(condition)?);
         }
-        // A fault can also be too large, as if a client's timeout then ends the job. So the first size that fails is kept.
+        // A fault can also be too large, as if a client's timeout then ends the job. So the first size that fails is
+        // kept.
         let mut larger = None;
         for condition in neighbours::larger(sides) {
             let Some(line) = run(condition)? else { continue };
-            let has_failed = line.runs(Anomaly::WrongData)[1] > Some(0);
+            let [_, failing_after] = line.runs(Anomaly::WrongData);
+            let has_failed = failing_after > Some(0);
             if has_failed || larger.is_none() {
                 larger = Some(line);
             }
@@ -237,7 +254,8 @@ impl Comparer<'_> {
     fn headlines(&self, designs: &[Design; 2], has_crash: bool, seeds: u64) -> Result<Vec<Line>, RunError> {
         let probes = designs.each_ref().map(|design| {
             let probe = Probe::new(design, self.options.stop).ok()?;
-            Some((design, probe.outage(&PAUSE).ok()?, probe))
+            let takeover = probe.outage(&PAUSE).ok()?;
+            Some((design, takeover, probe))
         });
         let is_own =
             |test: &Test| builtin::find(test.name()).is_some_and(|own| own.source == self.scenario.source);
@@ -246,16 +264,16 @@ impl Comparer<'_> {
             let [before, after] = probes.each_ref().map(|probed| {
                 let (design, takeover, probe) = probed.as_ref()?;
                 let fitted = scaled(test, design, probe, *takeover).ok()?;
-                let killed = if fitted.lacks_replica { with_kills(&fitted, design).ok()? } else { None };
-                Some((
-                    fitted.lacks_replica,
-                    Side { scenario: killed.unwrap_or(fitted).scenario, row: design.row() },
-                ))
+                // Without a replica, a restart stands in for the failover.
+                let is_restart = fitted.lacks_replica;
+                let killed = if is_restart { with_kills(&fitted, design).ok()? } else { None };
+                let side = Side { scenario: killed.unwrap_or(fitted).scenario, row: design.row() };
+                Some(Headline { side, is_restart })
             });
-            let is_restart = after.as_ref().is_some_and(|(lacks_replica, _)| *lacks_replica);
+            let is_restart = after.as_ref().is_some_and(|after| after.is_restart);
             // A restart and a failover are different faults.
-            let before = before.filter(|(lacks_replica, _)| *lacks_replica == is_restart);
-            let sides = [&before, &after].map(|side| side.as_ref().map(|(_, side)| side));
+            let before = before.filter(|before| before.is_restart == is_restart);
+            let sides = [&before, &after].map(|headline| headline.as_ref().map(|headline| &headline.side));
             match is_restart {
                 true if has_crash => {}
                 true => lines.push(self.line(Condition::Restart, sides, seeds)?),
@@ -273,13 +291,10 @@ impl Comparer<'_> {
         lines: &[Line],
     ) -> Option<(FenceMode, Theorem)> {
         let fence = result.row.fence;
-        let runs =
-            || lines.iter().filter_map(|line| line.after.as_ref()).filter(|run| run.row.fence == fence);
-        let corrupts_data = runs().any(|run| Anomaly::WrongData.runs(run) > Some(0));
-        let has_bad_tokens = lines
-            .iter()
-            .filter_map(|line| line.after.as_ref())
-            .any(|run| run.contract.tokens == Guarantee::Broken);
+        let changed_runs = || lines.iter().filter_map(|line| line.after.as_ref());
+        let corrupts_data =
+            changed_runs().any(|run| run.row.fence == fence && Anomaly::WrongData.runs(run) > Some(0));
+        let has_bad_tokens = changed_runs().any(|run| run.contract.tokens == Guarantee::Broken);
         let [before, after] =
             designs.each_ref().map(|design| Design { row: Row { fence, ..design.row }, ..design.clone() });
         let is_first = lines[0].after.as_ref().is_some_and(|own| own.row.fence == fence);

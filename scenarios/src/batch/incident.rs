@@ -1,5 +1,9 @@
-//! Diagnoses an incident from its symptom: simulates each possible cause on the team's design, finds those that show the
-//! symptom with the same timing, and tests a fix for each. The others stay in view unless the lease excludes them.
+//! Diagnoses an incident from its symptom: simulates each possible cause on the team's design, finds those that show
+//! the symptom with the same timing, and tests a fix for each. The others stay in view unless the lease excludes them.
+//!
+//! A cause is staged in one or more *forms*, each a scenario. A *sighting* is an occurrence of the symptom in a run,
+//! with its timing. A form can have a *control*, which lacks the cause: if that shows the symptom too, the cause is
+//! masked.
 
 pub(crate) mod shortlist;
 
@@ -101,6 +105,7 @@ impl Suspect {
 /// What one run shows.
 struct Observation {
     sightings: Vec<Sighting>,
+    /// Whether a write was lost, overwritten or doubled.
     is_damaged: bool,
     /// Whether every fault fired, and a client obtained the lock.
     is_tested: bool,
@@ -110,6 +115,16 @@ struct Observation {
 /// The runs of one scenario, by seed.
 type Runs = Vec<Observation>;
 
+/// The form of a cause that has reproduced the incident best.
+struct Match<'a> {
+    form: &'a Form,
+    runs: Runs,
+    /// The most severe sighting with the incident's timing, and the seed of its run.
+    sighting: Sighting,
+    seed: u64,
+}
+
+/// Runs the experiments of one diagnosis.
 struct Investigator {
     stage: Stage,
     leeway: Leeway,
@@ -118,7 +133,8 @@ struct Investigator {
 }
 
 impl Diagnosis {
-    /// Diagnoses an incident. `progress` receives each cause before it is tested. An interruption keeps the results so far.
+    /// Diagnoses an incident. `progress` receives each cause before it is tested. An interruption keeps the results so
+    /// far.
     ///
     /// # Errors
     /// [`ReviewError`].
@@ -131,9 +147,9 @@ impl Diagnosis {
         let investigator = Investigator::new(design, incident, options)?;
         let (stage, mut suspects, mut is_interrupted) = (&investigator.stage, Vec::new(), false);
         for &failure in Failure::causes_of(incident.symptom) {
-            // If this is how the design fails as it is, that has been said.
-            let is_said = |other: &Suspect| other.is_design() && other.mechanism() == Some(failure);
-            if !(failure.applies)(stage) || suspects.iter().any(is_said) {
+            // If this is how the design fails as it is, the suspect for the design already reports it.
+            let is_covered_by = |other: &Suspect| other.is_design() && other.mechanism() == Some(failure);
+            if !(failure.applies)(stage) || suspects.iter().any(is_covered_by) {
                 continue;
             }
             progress(failure);
@@ -188,7 +204,7 @@ impl Investigator {
         Ok(Investigator { leeway: stage.leeway(), stage, pool, seeds })
     }
 
-    /// Places a cause under the answers that it gives. Returns `None` if it cannot lead to this symptom.
+    /// Returns a cause with the answers that it can give. Returns `None` if it cannot lead to this symptom.
     fn suspect(&self, failure: &'static Failure, status: Status) -> Option<Suspect> {
         let Stage { design, incident, .. } = &self.stage;
         // Every other cause is a way in which a sound design still fails.
@@ -204,13 +220,14 @@ impl Investigator {
     fn examine(&self, failure: &Failure) -> Result<Status, ReviewError> {
         let (forms, timing) = (failure.forms(&self.stage), failure.timing);
         let (mut misfits, mut is_tested, mut is_masked) = (Vec::new(), false, false);
-        let mut best: Option<(&Form, Runs, Sighting, u64)> = None;
+        let mut best: Option<Match<'_>> = None;
         for form in &forms {
             // A rare form would give a rare fix, so it counts only if the ordinary one does not fit.
             if best.is_some() && form.is_mid_operation {
                 break;
             }
             let mut runs = self.run(&form.scenario, form.row)?;
+            // A form's faults can cause a short outage of their own, which is no sighting of the cause.
             let is_own = |sighting: &Sighting| {
                 sighting.to_ns.zip(form.incidental_ns).is_none_or(|(ns, incidental)| ns > incidental)
             };
@@ -218,16 +235,16 @@ impl Investigator {
             is_tested |= runs.iter().any(|run| run.is_tested);
             let sightings = runs.iter().flat_map(|run| &run.sightings);
             misfits.extend(sightings.filter_map(|sighting| self.misfit(timing, *sighting)));
-            let Some((sighting, seed)) = self.likest(timing, &runs) else { continue };
-            if best.as_ref().is_some_and(|(_, _, worst, _)| rank(*worst) <= rank(sighting)) {
+            let Some((sighting, seed)) = self.best_sighting(timing, &runs) else { continue };
+            if best.as_ref().is_some_and(|best| rank(best.sighting) <= rank(sighting)) {
                 continue;
             }
             let control =
                 form.control.as_ref().map(|control| self.run(control, form.control_row)).transpose()?;
-            match control.and_then(|runs| self.likest(timing, &runs)) {
+            match control.and_then(|runs| self.best_sighting(timing, &runs)) {
                 // An outage that the cause makes much longer is still its doing.
-                Some((own, _)) if !self.is_much_longer(sighting, own) => is_masked = true,
-                _ => best = Some((form, runs, sighting, seed)),
+                Some((without_cause, _)) if !self.is_much_longer(sighting, without_cause) => is_masked = true,
+                _ => best = Some(Match { form, runs, sighting, seed }),
             }
             // Forms with an incidental outage only try to provoke the cause. Others can make its outage longer.
             let is_final =
@@ -238,9 +255,7 @@ impl Investigator {
         }
         let bound = timing.bound(&self.stage.incident, self.leeway, &misfits);
         Ok(match (best, bound, nearest(&misfits)) {
-            (Some((form, runs, sighting, seed)), ..) => {
-                Status::Reproduced(Box::new(self.explain(failure, form, &runs, (sighting, seed))?))
-            }
+            (Some(best), ..) => Status::Reproduced(Box::new(self.explain(failure, &best)?)),
             _ if is_masked => Status::Masked,
             (_, Some(bound), _) => Status::RuledOut(bound),
             (_, _, Some(misfit)) => Status::OtherTiming(misfit),
@@ -250,13 +265,9 @@ impl Investigator {
         })
     }
 
-    fn explain(
-        &self,
-        failure: &Failure,
-        form: &Form,
-        runs: &Runs,
-        (sighting, seed): (Sighting, u64),
-    ) -> Result<Reproduction, ReviewError> {
+    /// Diagnoses the run that has reproduced the incident, and tests the changes that may fix it.
+    fn explain(&self, failure: &Failure, best: &Match<'_>) -> Result<Reproduction, ReviewError> {
+        let Match { form, ref runs, sighting, seed } = *best;
         let (scenario, timing) = (&form.scenario, failure.timing);
         let config = scenario.run_config(form.row, seed);
         let (result, output) = self.stage.probe.run(&config)?;
@@ -270,6 +281,7 @@ impl Investigator {
             case.finding(None).map(|(_, finding)| finding).filter(|finding| is_relevant(finding.kind));
         let finding = finding.or(case.analysis.findings.iter().find(|finding| is_relevant(finding.kind)));
         let mut proposal = candidates(&case, finding, timing, sighting, &self.stage.design, symptom);
+        // If the form's settings only stand in for the team's, changing them is no fix.
         proposal.changes.retain(|change| !failure.has_stand_in || matches!(change, Change::Fence(_)));
         let mut fixes = Vec::new();
         for change in proposal.changes {
@@ -282,11 +294,13 @@ impl Investigator {
                 }
                 effect => effect,
             });
-            // Only the storage sees the order of writes. A client's check can pass these runs, and still come too early.
+            // Only the storage sees the order of writes. A client's check can pass these runs, and still come too
+            // early.
             let effect =
                 effect.filter(|effect| *effect != Effect::Protects || matches!(change, Change::Fence(_)));
             fixes.extend(effect.map(|effect| Fix { change, effect }));
         }
+        // A fix is dropped if a part of it achieves about as much.
         let all = fixes.clone();
         fixes.retain(|fix| !all.iter().any(|other| fix.pads(other)));
         fixes.sort_by_key(|fix| (fix.effect, fix.change.size()));
@@ -310,15 +324,15 @@ impl Investigator {
     /// Compares the runs with a change to those without it. One that keeps a fault from firing, or the work from
     /// finishing, achieves nothing.
     fn effect(&self, before: &Runs, after: &Runs, sighting: Sighting) -> Option<Effect> {
-        if before
-            .iter()
-            .zip(after)
-            .any(|(before, after)| before.is_tested && !(after.is_tested && after.has_finished_job))
-        {
+        let is_evaded = |(before, after): (&Observation, &Observation)| {
+            before.is_tested && !(after.is_tested && after.has_finished_job)
+        };
+        if before.iter().zip(after).any(is_evaded) {
             return None;
         }
         let is_damaged = |runs: &Runs| runs.iter().any(|run| run.is_damaged);
-        match after.iter().flat_map(|run| &run.sightings).copied().min_by_key(|sighting| rank(*sighting)) {
+        let remaining = after.iter().flat_map(|run| &run.sightings).copied();
+        match remaining.min_by_key(|sighting| rank(*sighting)) {
             _ if is_damaged(after) && !is_damaged(before) => None,
             None => after.iter().any(|run| run.is_tested).then_some(Effect::Prevents),
             Some(worst) if self.is_much_longer(sighting, worst) => worst.to_ns.map(Effect::Shortens),
@@ -326,6 +340,7 @@ impl Investigator {
         }
     }
 
+    /// Returns `true` if both are outages, `other` ends, and `one` never does or is more than twice as long.
     fn is_much_longer(&self, one: Sighting, other: Sighting) -> bool {
         self.stage.incident.symptom.is_outage()
             && other.to_ns.is_some_and(|ns| one.to_ns.is_none_or(|long| long / 2 > ns))
@@ -335,14 +350,17 @@ impl Investigator {
         sighting.misfit(timing, &self.stage.incident, self.leeway)
     }
 
-    /// Returns the sighting that fits the incident best, with its seed.
-    fn likest(&self, timing: Timing, runs: &Runs) -> Option<(Sighting, u64)> {
-        let all = runs
-            .iter()
-            .zip(0..)
-            .flat_map(|(run, seed)| run.sightings.iter().map(move |sighting| (*sighting, seed)));
-        all.filter(|(sighting, _)| self.misfit(timing, *sighting).is_none())
-            .min_by_key(|(sighting, _)| rank(*sighting))
+    /// Returns the most severe of the sightings that have the incident's timing, with its seed.
+    fn best_sighting(&self, timing: Timing, runs: &Runs) -> Option<(Sighting, u64)> {
+        let mut fitting = Vec::new();
+        for (run, seed) in runs.iter().zip(0..) {
+            for &sighting in &run.sightings {
+                if self.misfit(timing, sighting).is_none() {
+                    fitting.push((sighting, seed));
+                }
+            }
+        }
+        fitting.into_iter().min_by_key(|(sighting, _)| rank(*sighting))
     }
 
     fn run(&self, scenario: &Scenario, row: Row) -> Result<Runs, ReviewError> {
@@ -396,9 +414,14 @@ pub(super) fn deployment_outage(
 ) -> Result<Option<Option<Sighting>>, ReviewError> {
     let investigator = Investigator::new(design, Incident::of(Symptom::Stuck), options)?;
     // A deployment nearly always finds the holder in its job, so a review does not try the instants between requests.
-    let form = deployment_during_job(&investigator.stage);
-    let form = form.filter(|form| design.has_lock() && form.can_run());
-    let runs = form.map(|form| investigator.run(&form.scenario, form.row)).transpose()?;
-    let runs = runs.filter(|runs| runs.iter().any(|run| run.is_tested || !run.sightings.is_empty()));
-    Ok(runs.map(|runs| runs.into_iter().flat_map(|run| run.sightings).min_by_key(|sighting| rank(*sighting))))
+    let Some(form) = deployment_during_job(&investigator.stage) else { return Ok(None) };
+    if !design.has_lock() || !form.can_run() {
+        return Ok(None);
+    }
+    let runs = investigator.run(&form.scenario, form.row)?;
+    if !runs.iter().any(|run| run.is_tested || !run.sightings.is_empty()) {
+        return Ok(None);
+    }
+    let longest = runs.into_iter().flat_map(|run| run.sightings).min_by_key(|sighting| rank(*sighting));
+    Ok(Some(longest))
 }

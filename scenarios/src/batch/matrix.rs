@@ -1,7 +1,8 @@
 //! The decision matrix: typical locks under every fault family, and the resulting recommendations.
 //!
-//! A family is an assumption together with the kinds of fault that violate it. Each cell comes from a proof and a seeded hunt
-//! within its family. The family's scripted scenarios are the starting point of that hunt, and measure duplicate work.
+//! A family is an assumption together with the kinds of fault that violate it. Each cell comes from a proof and a
+//! seeded hunt within its family. The family's scripted scenarios are the starting point of that hunt, and measure
+//! duplicate work.
 
 pub mod advice;
 mod cost;
@@ -46,6 +47,8 @@ pub const SEARCH_RUNS_PER_SEED: u64 = 4;
 /// The default budget of an efficiency lock: duplicate runs per fault in 10,000 jobs.
 pub const DUPLICATES: u64 = 10;
 
+/// The built-in scenarios without a fault family: under contention, with a holder that dies, and for the acquire
+/// latency.
 const CONTENTION: &str = "matrix-contention";
 const DEATH: &str = "matrix-death";
 const CALM: &str = "matrix-calm";
@@ -105,12 +108,13 @@ pub fn parts(names: &[String], seeds: u64) -> Result<Vec<Part>, NoSuchLock> {
         let new = named(name, &typical)?.into_iter().filter(|lock| !wanted.contains(lock));
         wanted.extend(new.collect::<Vec<_>>());
     }
-    let with_family = FAMILIES.iter().flat_map(|it| it.scenarios.iter().map(move |name| (Some(it), *name)));
+    let with_family =
+        FAMILIES.iter().flat_map(|family| family.scenarios.iter().map(move |name| (Some(family), *name)));
     let mut parts = Vec::new();
     for (family, name) in with_family.chain([(None, CONTENTION), (None, DEATH), (None, CALM)]) {
         let mut scenario = scenario(name);
         let is_for = |lock: &&LockInfo| {
-            representative(lock, &typical, family).is_some_and(|it| scenario.locks.contains(&it))
+            representative(lock, &typical, family).is_some_and(|stand_in| scenario.locks.contains(&stand_in))
         };
         scenario.locks =
             wanted.iter().copied().filter(is_for).filter(|lock| !lacks_disk(&scenario, lock)).collect();
@@ -125,7 +129,7 @@ pub fn parts(names: &[String], seeds: u64) -> Result<Vec<Part>, NoSuchLock> {
 
 /// Returns `true` if the scenario breaks a disk, and the lock's servers have none, as in a managed service.
 fn lacks_disk(scenario: &Scenario, lock: &'static LockInfo) -> bool {
-    let mut of_disks = scenario.faults.iter().filter(|it| kinds::of(&it.what).needs == Needs::ADisk);
+    let mut of_disks = scenario.faults.iter().filter(|fault| kinds::of(&fault.what).needs == Needs::ADisk);
     of_disks.any(|fault| can_strike(fault, plan::unfenced(lock)).is_err())
 }
 
@@ -142,7 +146,7 @@ fn scenario(name: &str) -> Scenario {
 /// Resolves a lock name, or that of a family to its typical locks or else its first one.
 fn named(name: &str, typical: &[&'static LockInfo]) -> Result<Vec<&'static LockInfo>, NoSuchLock> {
     let all = lock_names::locks_named(name);
-    let mut found = Vec::from_iter(typical.iter().copied().filter(|it| all.contains(it)));
+    let mut found = Vec::from_iter(typical.iter().copied().filter(|lock| all.contains(lock)));
     if found.is_empty() {
         found.extend(all.first());
     }
@@ -152,30 +156,30 @@ fn named(name: &str, typical: &[&'static LockInfo]) -> Result<Vec<&'static LockI
     Ok(found)
 }
 
-/// Returns the typical lock whose faults `lock` gets: itself, or one with the same service and data placement.
+/// Returns the typical lock whose faults `lock` gets: itself, or else the one that is most alike. A scenario of the
+/// matrix lists only typical locks, and covers any other lock whose representative it lists.
 fn representative(
     lock: &LockInfo,
     typical: &[&'static LockInfo],
     faults: Option<&Family>,
 ) -> Option<&'static LockInfo> {
     let is_elsewhere = |lock: &LockInfo| lock.data == DataPlacement::Elsewhere;
-    let of_family = || typical.iter().copied().filter(|it| it.family == lock.family);
-    let itself = of_family().find(|it| *it == lock);
-    let same_placement = || of_family().find(|it| is_elsewhere(it) == is_elsewhere(lock));
+    let of_family = || typical.iter().copied().filter(|other| other.family == lock.family);
+    let itself = of_family().find(|other| *other == lock);
+    let same_placement = || of_family().find(|other| is_elsewhere(other) == is_elsewhere(lock));
     // A database gets the faults of the one that is most alike. Its replicas decide how it crashes, and the placement
     // of the data which messages matter.
     let is_database = |lock: &LockInfo| lock.profile().idle_setting.is_some();
-    let distance = |it: &&LockInfo| {
-        let replicas = it.profile().has_async_replicas != lock.profile().has_async_replicas;
-        let placement = is_elsewhere(it) != is_elsewhere(lock);
-        if faults.is_some_and(|it| it.kinds.contains(&kinds::of::<i64>(&FaultKind::Kill).name)) {
-            (replicas, placement)
-        } else {
-            (placement, replicas)
-        }
+    let has_crashes =
+        faults.is_some_and(|family| family.kinds.contains(&kinds::of::<i64>(&FaultKind::Kill).name));
+    let distance = |other: &&LockInfo| {
+        let replicas_differ = other.profile().has_async_replicas != lock.profile().has_async_replicas;
+        let placement_differs = is_elsewhere(other) != is_elsewhere(lock);
+        if has_crashes { (replicas_differ, placement_differs) } else { (placement_differs, replicas_differ) }
     };
-    let same_kind =
-        || typical.iter().copied().filter(|it| is_database(it) && is_database(lock)).min_by_key(distance);
+    let same_kind = || {
+        typical.iter().copied().filter(|other| is_database(other) && is_database(lock)).min_by_key(distance)
+    };
     // Any other family without a typical lock gets the faults of a consensus cluster, a primary with replicas or
     // a single server.
     let has_role = |name| lock.family.aims.roles.iter().any(|role| role.name == name);
@@ -225,17 +229,18 @@ fn search_ticks(seeds: u64) -> u64 {
 impl Matrix {
     /// Returns the search behind each cell.
     pub fn searches(&self) -> impl Iterator<Item = &Search> {
-        self.parts.iter().flat_map(|it| &it.part.searches)
+        self.parts.iter().flat_map(|finished| &finished.part.searches)
     }
 
     /// Returns the search of one cell, or `None` if the fault or the kind of client does not apply to the lock.
     pub fn search(&self, lock: &LockInfo, family: &Family, is_unchecked: bool) -> Option<&Search> {
-        self.searches().find(|it| (it.lock, it.family, it.is_unchecked) == (lock, family, is_unchecked))
+        self.searches()
+            .find(|search| (search.lock, search.family, search.is_unchecked) == (lock, family, is_unchecked))
     }
 
     /// Returns the row of a lock in a part that belongs to no fault family.
     fn row_in(&self, scenario: &str, lock: &LockInfo) -> Option<&RowResult> {
-        let part = self.parts.iter().find(|it| it.part.scenario.name == scenario)?;
+        let part = self.parts.iter().find(|finished| finished.part.scenario.name == scenario)?;
         part.results.rows.iter().find(|row| row.row.lock == lock)
     }
 
@@ -246,7 +251,7 @@ impl Matrix {
         options: &Options,
         progress: &(dyn Fn() + Sync),
     ) -> Result<(), RunError> {
-        let builtin: Vec<Scenario> = builtin::all().iter().map(|it| scenario(it.name)).collect();
+        let builtin: Vec<Scenario> = builtin::all().iter().map(|builtin| scenario(builtin.name)).collect();
         for part in parts {
             let results = run_scenario(&part.scenario, &part.selection, options, progress)?;
             self.interrupted |= results.interrupted;
@@ -257,6 +262,7 @@ impl Matrix {
             let tasks = plan::tasks(&finished, &builtin, self.seeds);
             finished.part.searches = in_order(&options.pool(tasks.len() as u64)?, &tasks, |task| {
                 let search = task.run(options.stop)?;
+                // `Part::runs` counts the searches of a lock once, whether or not it has an unchecked variant.
                 if !task.is_unchecked {
                     (0..search_ticks(self.seeds)).for_each(|_| progress());
                 }
@@ -314,7 +320,7 @@ mod tests {
     #[test]
     fn a_managed_service_is_not_rated_for_a_disk_that_it_does_not_expose() {
         let parts = parts(&["dynamodb".to_owned(), "redis".to_owned()], 1).unwrap();
-        let disk = parts.iter().find(|it| it.scenario.name == "matrix-disk").unwrap();
+        let disk = parts.iter().find(|part| part.scenario.name == "matrix-disk").unwrap();
         assert_eq!(disk.scenario.locks, [catalogue::lock("redis").unwrap()]);
     }
 }

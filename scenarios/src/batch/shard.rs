@@ -56,14 +56,14 @@ impl Shard {
 pub fn one_of_each<T>(mut results: Vec<T>, shard: impl Fn(&T) -> Shard) -> Result<Vec<T>, ShardError> {
     const NAMED_MAX: usize = 10;
     results.sort_by_key(&shard);
-    results.dedup_by_key(|it| shard(it));
+    results.dedup_by_key(|result| shard(result));
     let present: BTreeSet<Shard> = results.iter().map(&shard).collect();
     let first = *present.first().ok_or(ShardError::Empty)?;
-    if let Some(other) = present.iter().find(|it| it.count != first.count) {
+    if let Some(other) = present.iter().find(|other| other.count != first.count) {
         return Err(ShardError::Mixed(first, *other));
     }
     let missing =
-        (1..=first.count).map(|number| Shard { number, ..first }).filter(|it| !present.contains(it));
+        (1..=first.count).map(|number| Shard { number, ..first }).filter(|shard| !present.contains(shard));
     let named = missing.take(NAMED_MAX).map(String::from).collect::<Vec<_>>().join(", ");
     match first.count as usize - present.len() {
         0 => Ok(results),

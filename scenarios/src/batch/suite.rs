@@ -54,8 +54,10 @@ pub struct Part {
 impl Part {
     /// Removes the entries that belong to other shards.
     pub fn select(entries: &mut Vec<Entry>, shard: Shard) -> Part {
-        let sources: Vec<_> =
-            entries.iter().map(|it| (&it.file, it.scenario.as_ref().ok().map(|it| &it.source))).collect();
+        let sources = Vec::from_iter(entries.iter().map(|entry| {
+            let source = entry.scenario.as_ref().ok().map(|scenario| &scenario.source);
+            (&entry.file, source)
+        }));
         let inputs = Digest::of(&serde_json::to_vec(&sources).expect("plain data"));
         let scenarios = entries.len() as u64;
         let (positions, own) =
@@ -148,20 +150,21 @@ pub struct OwnFault {
 impl Report {
     /// Returns the number of files with this status.
     pub fn count(&self, status: Status) -> usize {
-        self.outcomes.iter().filter(|it| it.status() == status).count()
+        self.outcomes.iter().filter(|outcome| outcome.status() == status).count()
     }
 
     /// Returns the files that [reproduce](Outcome::reproduces) a failure, sorted.
     pub fn reproduced(&self) -> Vec<String> {
-        let mut files =
-            Vec::from_iter(self.outcomes.iter().filter(|it| it.reproduces()).map(|it| it.file.clone()));
+        let mut files = Vec::from_iter(
+            self.outcomes.iter().filter(|outcome| outcome.reproduces()).map(|outcome| outcome.file.clone()),
+        );
         files.sort();
         files
     }
 
     /// Returns the exit status of the suite. A scenario that was not judged counts as inconclusive.
     pub fn exit(&self) -> Exit {
-        self.outcomes.iter().fold(Exit::AsExpected, |exit, it| exit.and(it.exit()))
+        self.outcomes.iter().fold(Exit::AsExpected, |exit, outcome| exit.and(outcome.exit()))
     }
 }
 
@@ -192,7 +195,7 @@ impl Outcome {
     /// Returns `true` if the file expects only failures, and they occurred. Its status is [`Status::Passed`].
     pub fn reproduces(&self) -> bool {
         self.status() == Status::Passed
-            && self.verdict.as_ref().is_ok_and(|it| it.scenario.expects_only_failures())
+            && self.verdict.as_ref().is_ok_and(|verdict| verdict.scenario.expects_only_failures())
     }
 
     fn exit(&self) -> Exit {
@@ -276,7 +279,7 @@ pub enum SuiteError {
 pub fn load(paths: &[PathBuf]) -> Result<Vec<Entry>, SuiteError> {
     let entry = |file: String| Entry { scenario: builtin::load(&file), file };
     if paths.is_empty() {
-        return Ok(builtin::all().iter().map(|it| entry(it.name.to_owned())).collect());
+        return Ok(builtin::all().iter().map(|builtin| entry(builtin.name.to_owned())).collect());
     }
     let mut entries = Vec::new();
     for folder in paths {
@@ -303,6 +306,7 @@ fn is_toml(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml"))
 }
 
+/// Returns the TOML files at or below a directory. Fails if there are none.
 fn files(folder: &Path) -> Result<Vec<PathBuf>, SuiteError> {
     let mut files = files_below(folder)?;
     files.retain(|path| is_toml(path));
@@ -350,6 +354,7 @@ pub fn runs(scenario: &Scenario, seeds: Option<u64>) -> u64 {
     selection.runs() + nearby + 2 * selection.at_most(REPEATED_SEEDS).runs()
 }
 
+/// Selects every row, with `seeds` in place of its own number if that is given.
 fn selection(scenario: &Scenario, seeds: Option<u64>) -> Selection {
     let mut selection = Selection::all(scenario);
     for (_, own) in &mut selection.rows {
@@ -358,6 +363,7 @@ fn selection(scenario: &Scenario, seeds: Option<u64>) -> Selection {
     selection
 }
 
+/// Returns why the expectations cannot be evaluated, or `None` if enough seeds are selected.
 fn not_judged(scenario: &Scenario, selection: &Selection) -> Option<String> {
     if selection.is_judged(scenario) {
         return None;

@@ -1,9 +1,9 @@
 //! Narrows the causes of an incident by the team's answers, and chooses the next question.
 //!
-//! Each entry of the catalogue names the answers that it usually gives, and those that it cannot. A cause that an answer
-//! excludes is dropped. The others are in order of how many answers suggest them, and then of their public reports. Apart
-//! from a design that fails as it is, the simulation has no say in that order, because it runs a correct client and most
-//! incidents come from defective ones.
+//! Each entry of the catalogue names the answers that it usually gives, and those that it cannot. A cause that an
+//! answer excludes is dropped. The others are in order of how many answers suggest them, and then of their public
+//! reports. Apart from a design that fails as it is, the simulation has no say in that order, because it runs a correct
+//! client and most incidents come from defective ones.
 
 use std::cmp::Reverse;
 
@@ -60,7 +60,8 @@ impl<'a> Shortlist<'a> {
     /// The number of causes that are described in full.
     pub const SHOWN: usize = 3;
 
-    /// Returns the causes that fit, the best first. A run that gives another answer than the team's is left out of each.
+    /// Returns the causes that fit, the best first. A run that gives another answer than the team's is left out of
+    /// each.
     pub fn causes(&self) -> Vec<Suspect> {
         let ordered = self.ordered(None).into_iter();
         ordered.map(|suspect| Suspect { status: self.status_of(suspect), ..suspect.clone() }).collect()
@@ -124,23 +125,27 @@ impl<'a> Shortlist<'a> {
         causes.sort_by_cached_key(|suspect| {
             let support = answers().chain(self.inferred()).filter(|answer| self.suggests(suspect, *answer));
             let unproven_design = suspect.is_design() && suspect.run().is_none();
+            // The design itself comes first if it has reproduced the incident, and last if it has not.
             (!suspect.is_design() || unproven_design, unproven_design, Reverse(support.count()))
         });
         causes
     }
 
+    /// Returns `true` if an answer is usual for a cause, or is the only one that the cause can give.
     fn suggests(&self, suspect: &Suspect, answer: Answer) -> bool {
         let is_only_sign =
             || !suspect.signs.is_empty() && suspect.signs.iter().all(|sign| self.look_alike(*sign, answer));
         suspect.entry().suggested_by.contains(&answer) || is_only_sign()
     }
 
+    /// Returns `true` if a team cannot distinguish two answers by looking at the lock's store.
     fn look_alike(&self, one: Answer, other: Answer) -> bool {
         let (Answer::Lock(one), Answer::Lock(other)) = (one, other) else { return one == other };
         one == other || self.alike.iter().any(|states| states.contains(&one) && states.contains(&other))
     }
 
-    /// Returns the answers that follow from the team's flags. They exclude nothing, because the runs have tested the timing.
+    /// Returns the answers that follow from the team's flags. They exclude nothing, because the runs have tested the
+    /// timing.
     fn inferred(&self) -> impl Iterator<Item = Answer> {
         let Diagnosis { design, incident, lease_ns, .. } = self.diagnosis;
         let knows_lease = design.sets("lease") || !design.is_borrowed();
@@ -170,14 +175,15 @@ impl<'a> Shortlist<'a> {
             || self.inferred().any(|answer| answer.question() == question))
     }
 
-    /// Returns the sum of the positions at which each cause would stand once it has given its answer to a question. A cause
-    /// weighs more the more often it is reported.
+    /// Returns the cost of a question: the sum of the positions at which each cause would stand once it has given its
+    /// answer. A cause weighs more the more often it is reported.
     fn expected_position(&self, question: Question, causes: &[&Suspect]) -> f64 {
         let symptom = self.diagnosis.incident.symptom;
         let outcomes = Vec::from_iter(
             question.answers(symptom).into_iter().map(|answer| (answer, self.ordered(Some(answer)))),
         );
         let weighted_position = |suspect: &&Suspect| {
+            // A cause gives one of the answers that suggest it or, if there is none, any that it allows.
             let has_usual_answer = outcomes.iter().any(|(answer, _)| self.suggests(suspect, *answer));
             let own =
                 outcomes.iter().filter(|(answer, _)| !has_usual_answer || self.suggests(suspect, *answer));
@@ -190,7 +196,8 @@ impl<'a> Shortlist<'a> {
         causes.iter().map(weighted_position).sum()
     }
 
-    /// Returns the status of a cause for this team. The design itself keeps its run, which alone says what is wrong with it.
+    /// Returns the status of a cause for this team. The design itself keeps its run, which alone says what is wrong
+    /// with it.
     fn status_of(&self, suspect: &Suspect) -> Status {
         let Diagnosis { design, incident, .. } = self.diagnosis;
         let seen = self.replies.to(Question::Lock).or(self.replies.to(Question::Runs));

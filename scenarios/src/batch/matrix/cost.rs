@@ -36,12 +36,14 @@ impl Matrix {
     pub(super) fn cost(&self, lock: &'static LockInfo, options: &Options) -> Result<Cost, RunError> {
         let quantile = |quantile: f64| self.row_in(CALM, lock)?.acquire_quantile_ns(quantile);
         let after_death = |row: &RowResult| match row.exclusion() {
-            // Nobody waited for a lock that excludes nobody.
+            // No client waits for a lock that does not exclude.
             Verdict::Fail => None,
             _ if never_recovers(row) => Some(Cost::UNBOUNDED),
             _ => row.acquire_quantile_ns(1.0),
         };
         let has_servers = !lock.family.aims.nodes.is_empty();
+        // With a fixed latency and instant disks, the time of an acquire counts its round trips. The extra time with
+        // slow disks counts its `fsync`s.
         let without = if has_servers { acquire_ns(lock, "0s", options)? } else { None };
         let with = if has_servers { acquire_ns(lock, "20ms", options)? } else { None };
         let nearest = |ns: u64, unit_ns: u64| (ns + unit_ns / 2) / unit_ns;
@@ -60,7 +62,7 @@ impl Matrix {
 fn acquire_ns(lock: &'static LockInfo, fsync: &str, options: &Options) -> Result<Option<u64>, RunError> {
     let mut scenario = super::scenario(CALM);
     let mut settings = vec!["latency=1ms".to_owned()];
-    settings.extend(lock.fsync_settings().map(|it| format!("{}={fsync}", it.name)));
+    settings.extend(lock.fsync_settings().map(|setting| format!("{}={fsync}", setting.name)));
     if settings.iter().any(|setting| scenario.set(setting).is_err()) {
         return Ok(None);
     }

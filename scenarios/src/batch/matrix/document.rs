@@ -1,4 +1,5 @@
-//! The matrix as JSON, schema 1. Fields are added, never renamed or reused. `docs/schemas/matrix.schema.json` describes it.
+//! The matrix as JSON, schema 1. Fields are added, never renamed or reused. `docs/schemas/matrix.schema.json` describes
+//! it.
 
 use serde::Serialize;
 
@@ -70,7 +71,7 @@ impl CellDocument {
             Cell::Failed => "failed",
             Cell::Unknown => "unknown",
         };
-        let basis = search.map_or(Basis::Untested, |it| it.basis);
+        let basis = search.map_or(Basis::Untested, |search| search.basis);
         CellDocument {
             fault: family.name,
             result,
@@ -79,8 +80,8 @@ impl CellDocument {
             possible: search.is_some_and(Search::is_only_possible),
             claim: basis.claim(),
             basis,
-            runs_searched: search.map_or(0, |it| it.runs),
-            evidence: search.map(|it| it.evidence.clone()).unwrap_or_default(),
+            runs_searched: search.map_or(0, |search| search.runs),
+            evidence: search.map(|search| search.evidence.clone()).unwrap_or_default(),
         }
     }
 }
@@ -154,13 +155,13 @@ fn lock_document(matrix: &Matrix, fit: &Fit, cost: &Cost, duplicates_max: u64) -
         best_fence: fence_name(best_fence(fit.lock)),
         faults: FAMILIES.iter().zip(&fit.cells).map(cell).collect(),
         faults_without_deadline_check: unchecked
-            .map(|it| CellDocument::of(it.family, it.cell, Some(it)))
+            .map(|search| CellDocument::of(search.family, search.cell, Some(search)))
             .collect(),
         fails_without_fault: fit.fails_without_fault(),
         inconclusive: fit.is_inconclusive(),
         fit_for_correctness: fit.is_for_correctness(),
         fit_for_efficiency: fit.is_for_efficiency(duplicates_max),
-        duplicates_per_fault: fit.duplicates.filter(|it| it.is_finite()),
+        duplicates_per_fault: fit.duplicates.filter(|rate| rate.is_finite()),
         acquire_p50_ms: ms(cost.acquire_p50_ns),
         acquire_p99_ms: ms(cost.acquire_p99_ns),
         round_trips: cost.round_trips,

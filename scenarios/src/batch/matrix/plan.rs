@@ -1,5 +1,5 @@
-//! Plans the searches of the matrix. Each first tries the built-in scenarios within its fault class, some of which
-//! need more luck than a short hunt has.
+//! Plans the search of each cell of the matrix. A search first tries the built-in scenarios within its fault family,
+//! because a short hunt is unlikely to find some of their failures.
 
 use fencepost_checker::history::{CheckDepth, FenceMode};
 use fencepost_models::catalogue::{self, behaviour};
@@ -20,6 +20,7 @@ const UNCHECKED: &str = "deadline_check=off";
 /// The fewest seeds of the scenario from which a review starts.
 const HEADLINE_SEEDS_MIN: u64 = 10;
 
+/// Returns a lock's row with the ledger workload and no fence.
 pub(super) fn unfenced(lock: &'static LockInfo) -> Row {
     Row { lock, fence: FenceMode::Off, workload: catalogue::workload("ledger").expect("it is built in") }
 }
@@ -39,8 +40,8 @@ impl Family {
             };
             let is_foreign = !known.is_set_by(lock.family);
             // A duration that is zero by default turns a feature on.
-            let is_timing =
-                known.kind == Kind::Duration && parse(known.kind, known.default).is_ok_and(|it| it.high > 0);
+            let is_timing = known.kind == Kind::Duration
+                && parse(known.kind, known.default).is_ok_and(|default| default.high > 0);
             let is_load = ["clients", "jobs", "renewals"].contains(&known.name);
             is_foreign || is_timing || is_load || parameter.written == known.default
         };
@@ -59,23 +60,30 @@ pub(super) fn tasks(finished: &Finished, builtin: &[Scenario], seeds: u64) -> Ve
     let headline = family.test.map(|test| super::scenario(test.name()));
     let mut tasks = Vec::new();
     for &lock in &part.scenario.locks {
-        let rows = results.rows.iter().filter(|it| it.row.lock == lock);
+        let rows = results.rows.iter().filter(|result| result.row.lock == lock);
+        // The seeds that failed in the part's own runs are repeated under each fence that the search tries.
         let failing = rows.flat_map(|row| [row.first_harmed_seed(), row.first_violating_seed]).flatten();
         let mut known = vec![(part.scenario.clone(), distinct((0..known_seeds).chain(failing)))];
-        let is_relevant = |it: &&Scenario| {
-            it.locks.iter().any(|listed| listed.family == lock.family)
-                && it.workloads.contains(&unfenced(lock).workload)
-                && family.covers(it, lock)
+        let is_relevant = |scenario: &&Scenario| {
+            scenario.locks.iter().any(|listed| listed.family == lock.family)
+                && scenario.workloads.contains(&unfenced(lock).workload)
+                && family.covers(scenario, lock)
         };
-        known.extend(builtin.iter().filter(is_relevant).map(|it| (it.clone(), (0..known_seeds).collect())));
-        let applies =
-            |it: &&Scenario| it.faults_of(lock).iter().all(|fault| can_strike(fault, unfenced(lock)).is_ok());
+        known.extend(
+            builtin.iter().filter(is_relevant).map(|scenario| (scenario.clone(), (0..known_seeds).collect())),
+        );
+        let applies = |scenario: &&Scenario| {
+            scenario.faults_of(lock).iter().all(|fault| can_strike(fault, unfenced(lock)).is_ok())
+        };
         if let Some(headline) = headline.as_ref().filter(applies) {
             known.retain(|(other, _)| other.source != headline.source);
             known.push((headline.clone(), (0..known_seeds.max(HEADLINE_SEEDS_MIN)).collect()));
         }
-        let unchecked = known.iter().map(|(it, seeds)| Some((without_check(it, lock)?, seeds.clone())));
-        let unchecked: Option<Vec<_>> = unchecked.collect();
+        // This is `None` unless the check can be turned off in every scenario.
+        let unchecked: Option<Vec<_>> = known
+            .iter()
+            .map(|(scenario, seeds)| Some((without_check(scenario, lock)?, seeds.clone())))
+            .collect();
         let budget = seeds * SEARCH_RUNS_PER_SEED;
         let task = |known, is_unchecked| Task { lock, family, is_unchecked, known, budget };
         tasks.push(task(known, false));

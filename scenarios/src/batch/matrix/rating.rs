@@ -12,7 +12,8 @@ impl Matrix {
         self.locks.iter().map(|lock| self.fit(lock)).collect()
     }
 
-    /// Returns the ratings of the locks that protect the data and also recover from a dead holder, as a review requires.
+    /// Returns the ratings of the locks that protect the data and also recover from a dead holder, as a review
+    /// requires.
     #[doc(hidden)]
     pub fn recommended(&self) -> Vec<Fit> {
         let recovers = |(_, cost): &(Fit, &Cost)| cost.after_death_ns != Some(Cost::UNBOUNDED);
@@ -26,6 +27,7 @@ impl Matrix {
     }
 
     fn fit(&self, lock: &'static LockInfo) -> Fit {
+        // The worst of the families that affect the rating decides. An interrupted run may have missed that one.
         let counted = FAMILIES.iter().filter(|family| family.counts);
         let duplicates = counted
             .filter_map(|family| self.duplicates(lock, family))
@@ -37,9 +39,11 @@ impl Matrix {
 
     /// Returns the scripted rows of a lock under a fault family.
     pub fn rows(&self, lock: &'static LockInfo, family: &Family) -> impl Iterator<Item = &RowResult> {
-        let of_family =
-            self.parts.iter().filter(|it| it.part.family.is_some_and(|its| its.name == family.name));
-        of_family.flat_map(|it| &it.results.rows).filter(move |row| row.row.lock == lock)
+        let of_family = self
+            .parts
+            .iter()
+            .filter(|finished| finished.part.family.is_some_and(|own| own.name == family.name));
+        of_family.flat_map(|finished| &finished.results.rows).filter(move |row| row.row.lock == lock)
     }
 
     fn cell(&self, lock: &'static LockInfo, family: &Family) -> Cell {

@@ -1,5 +1,7 @@
-//! Decides one cell. The model gives the weakest fence that is safe within a fault class. Hunts under ever stronger fences
-//! then try to reproduce the failure of each weaker one, and to refute the proof.
+//! Decides one cell of the matrix: one lock under one family of faults.
+//!
+//! The untimed model gives the weakest fence that is safe within the family. Hunts under ever stronger fences then try
+//! to reproduce the failure of each weaker one, and to refute the proof.
 
 use fencepost_checker::analysis::Promise;
 use fencepost_checker::finding::Party;
@@ -88,6 +90,7 @@ struct Witness<'a> {
     violation: Violation,
 }
 
+/// What the runs of a search have shown, under all fences so far.
 #[derive(Default)]
 struct Seen<'a> {
     runs: u64,
@@ -95,11 +98,15 @@ struct Seen<'a> {
     is_judged: bool,
     /// Whether a token failed to increase while a fence relied on it.
     has_bad_tokens: bool,
+    /// Whether the resource was blamed for a finding.
     has_lossy_store: bool,
     /// The strongest fence under which a run lost data.
     broken_fence: Option<FenceMode>,
+    /// The latest run that lost data or hit an internal error.
     loss: Option<Witness<'a>>,
+    /// The first run with two holders.
     overlap: Option<Witness<'a>>,
+    /// The first run with a [`service_failure`].
     breach: Option<Witness<'a>>,
 }
 
@@ -109,11 +116,13 @@ impl Task {
         let mut seen = Seen::default();
         let basis = self.try_fences(&mut seen, stop)?;
         let (cell, is_only_possible) = self.cell(&seen);
-        let witnesses = [seen.loss.or(seen.overlap).zip(Some("")), seen.breach.zip(Some(".service"))]
-            .into_iter()
-            .flatten();
-        let evidence =
-            witnesses.map(|(witness, suffix)| self.shrunk(witness, suffix, stop)).collect::<Option<_>>()?;
+        let mut evidence = Vec::new();
+        if let Some(witness) = seen.loss.or(seen.overlap) {
+            evidence.push(self.shrunk(witness, "", stop)?);
+        }
+        if let Some(witness) = seen.breach {
+            evidence.push(self.shrunk(witness, ".service", stop)?);
+        }
         let Task { lock, family, is_unchecked, .. } = *self;
         Some(Search { lock, family, is_unchecked, cell, basis, runs: seen.runs, evidence, is_only_possible })
     }
@@ -125,11 +134,11 @@ impl Task {
 
     /// Returns the cell, and whether only the model shows that the next weaker fence fails. A run outweighs a proof.
     fn cell(&self, seen: &Seen<'_>) -> (Cell, bool) {
-        if seen.loss.as_ref().is_some_and(|loss| loss.violation.detail.is_some()) {
+        if seen.has_internal_error() {
             return (Cell::Unknown, false);
         }
-        let unbroken =
-            Vec::from_iter(self.fences().into_iter().filter(|fence| Some(*fence) > seen.broken_fence));
+        let mut unbroken = self.fences();
+        unbroken.retain(|fence| seen.broken_fence.is_none_or(|broken| *fence > broken));
         let has_doubtful_tokens = |fence: FenceMode| fence.promise().has_bar() && seen.has_bad_tokens;
         let proved =
             unbroken.iter().copied().find(|&fence| !has_doubtful_tokens(fence) && self.is_proved(fence));
@@ -143,7 +152,8 @@ impl Task {
         (cell, proved != unbroken.first().copied())
     }
 
-    /// Returns `true` if the model is safe under the class's faults, and under the settings and faults of each scenario.
+    /// Returns `true` if the model is safe under the class's faults, and under the settings and faults of each
+    /// scenario.
     fn is_proved(&self, fence: FenceMode) -> bool {
         let has = |kind: FaultKind| self.family.kinds.contains(&kinds::of(&kind).name);
         self.known.iter().all(|(scenario, _)| {
@@ -162,11 +172,10 @@ impl Task {
         let mut last = None;
         for fence in self.fences() {
             let is_lost = self.loses_data(fence, seen, stop)?;
-            let is_error = seen.loss.as_ref().is_some_and(|it| it.violation.detail.is_some());
             let facts = Facts {
                 row: Row { fence, ..unfenced(self.lock) },
                 data: match is_lost {
-                    true if !is_error => Verdict::Fail,
+                    true if !seen.has_internal_error() => Verdict::Fail,
                     false if seen.is_judged => Verdict::Pass,
                     _ => Verdict::Unknown,
                 },
@@ -197,15 +206,17 @@ impl Task {
         Hunt::new(scenario, &request).expect("the matrix selects only rows that exist")
     }
 
+    /// Runs the known scenarios and then a hunt under one fence, until a run loses data. Returns `None` if it was
+    /// cancelled.
     fn loses_data<'a>(&'a self, fence: FenceMode, seen: &mut Seen<'a>, stop: Stop) -> Option<bool> {
         let (base, _) = &self.known[0];
         let hunt = self.hunt(base, fence, Property::Data);
         seen.is_judged = false;
         for (scenario, seeds) in &self.known {
             let mut has_bad_tokens = false;
-            for (tried, seed) in
-                seeds.iter().copied().chain((0..NEAR_MISS_SEEDS).filter(|it| !seeds.contains(it))).enumerate()
-            {
+            // A bad token is a near miss, which earns the scenario further seeds.
+            let further = (0..NEAR_MISS_SEEDS).filter(|seed| !seeds.contains(seed));
+            for (tried, seed) in seeds.iter().copied().chain(further).enumerate() {
                 if tried >= seeds.len() && !has_bad_tokens {
                     break;
                 }
@@ -244,6 +255,10 @@ impl Task {
 }
 
 impl<'a> Seen<'a> {
+    fn has_internal_error(&self) -> bool {
+        self.loss.as_ref().is_some_and(|loss| loss.violation.detail.is_some())
+    }
+
     /// Records a run. Returns `true` if it lost data or hit an internal error.
     fn add(
         &mut self,
@@ -259,12 +274,12 @@ impl<'a> Seen<'a> {
         self.is_judged |= observation.is_judged;
         self.has_bad_tokens |= hunt.has_bad_tokens(&observation);
         if let Some(result) = &observation.result {
-            self.has_lossy_store |= result.analysis.blame.iter().any(|it| it == Party::Resource);
+            self.has_lossy_store |= result.analysis.blame.iter().any(|party| party == Party::Resource);
             // If lock and data share a store, no client relies on the lock alone.
             let is_relied_on = hunt.row().lock.data != DataPlacement::WithLock;
             if self.overlap.is_none() && is_relied_on {
                 self.overlap =
-                    observation.overlaps.last().cloned().map(|it| witness(Property::Exclusion, it));
+                    observation.overlaps.last().cloned().map(|overlap| witness(Property::Exclusion, overlap));
             }
             if self.breach.is_none() {
                 let failure = service_failure(result, &observation, is_relied_on);
@@ -285,17 +300,20 @@ fn service_failure(
     observation: &Observation,
     is_relied_on: bool,
 ) -> Option<(Property, Violation)> {
-    let counts = |it: &Promise| {
-        *it == Promise::Resource || is_relied_on && matches!(it, Promise::Exclusion | Promise::Tokens)
+    let counts = |promise: &Promise| {
+        *promise == Promise::Resource
+            || is_relied_on && matches!(promise, Promise::Exclusion | Promise::Tokens)
     };
     if let Some(promise) = result.analysis.contract.broken().into_iter().find(counts) {
         return Some((Property::Contract, breach(promise)));
     }
     let blames_service = |violation: &Violation| {
         let finding = violation.finding.map(|number| &result.analysis.findings[number - 1]);
-        finding.is_some_and(|it| is_relied_on && it.blame.party() == Party::Service && !it.dormant)
+        finding.is_some_and(|finding| {
+            is_relied_on && finding.blame.party() == Party::Service && !finding.dormant
+        })
     };
-    let overlaps = observation.overlaps.iter().map(|it| (Property::Exclusion, it.clone()));
-    let losses = observation.violations.iter().map(|it| (Property::Data, it.clone()));
-    overlaps.chain(losses).find(|(_, it)| blames_service(it))
+    let overlaps = observation.overlaps.iter().map(|overlap| (Property::Exclusion, overlap.clone()));
+    let losses = observation.violations.iter().map(|loss| (Property::Data, loss.clone()));
+    overlaps.chain(losses).find(|(_, violation)| blames_service(violation))
 }

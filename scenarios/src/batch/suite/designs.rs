@@ -55,8 +55,9 @@ impl Part {
         if designs.is_empty() {
             return;
         }
-        let sources =
-            Vec::from_iter(designs.iter().map(|it| (&it.file, it.design.as_ref().ok().map(Design::text))));
+        let sources = Vec::from_iter(
+            designs.iter().map(|entry| (&entry.file, entry.design.as_ref().ok().map(Design::text))),
+        );
         self.inputs = Digest::of(&serde_json::to_vec(&(self.inputs, sources)).expect("plain data"));
         let own =
             (self.scenarios..).zip(designs.drain(..)).filter(|(position, _)| self.shard.contains(*position));
@@ -139,11 +140,11 @@ impl Report {
 impl Whole<'_> {
     /// Returns the number of files with this status.
     pub fn count(&self, status: Status) -> usize {
-        self.report.count(status) + self.designs.iter().filter(|it| it.status() == status).count()
+        self.report.count(status) + self.designs.iter().filter(|design| design.status() == status).count()
     }
 
     /// Returns the exit status of the suite.
     pub fn exit(&self) -> Exit {
-        self.designs.iter().fold(self.report.exit(), |exit, it| exit.and(it.exit))
+        self.designs.iter().fold(self.report.exit(), |exit, design| exit.and(design.exit))
     }
 }

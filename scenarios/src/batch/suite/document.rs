@@ -99,13 +99,16 @@ impl<'a> Document<'a> {
         let errors = |outcome: &'a Outcome| {
             outcome.errors().into_iter().map(|message| ErrorDocument { file: outcome.file.clone(), message })
         };
-        let design = |it: &DesignOutcome| {
-            let mut document = serde_json::to_value(it.review.as_ref().ok()?).expect("plain data");
-            document["exit_code"] = it.exit.code().into();
+        let design = |outcome: &DesignOutcome| {
+            let mut document = serde_json::to_value(outcome.review.as_ref().ok()?).expect("plain data");
+            document["exit_code"] = outcome.exit.code().into();
             Some(document)
         };
-        let design_error = |it: &DesignOutcome| {
-            Some(ErrorDocument { file: it.file.clone(), message: it.review.as_ref().err()?.clone() })
+        let design_error = |outcome: &DesignOutcome| {
+            Some(ErrorDocument {
+                file: outcome.file.clone(),
+                message: outcome.review.as_ref().err()?.clone(),
+            })
         };
         // `failed` has always included inconclusive scenarios, and a field never changes its meaning.
         let inconclusive = whole.count(Status::Inconclusive);
@@ -143,19 +146,25 @@ fn shard_document(Whole { report, designs }: Whole<'_>, part: &Part) -> ShardDoc
     let scenarios = || part.positions.iter().copied().zip(&report.outcomes);
     let reviewed = |is_ok: bool| {
         let all = part.design_positions.iter().copied().zip(designs);
-        all.filter(move |(_, it)| it.review.is_ok() == is_ok).map(|(position, _)| position)
+        all.filter(move |(_, outcome)| outcome.review.is_ok() == is_ok).map(|(position, _)| position)
     };
-    let errors = scenarios().flat_map(|(position, it)| vec![position; it.errors().len()]);
-    let statuses = report.outcomes.iter().map(|it| (&it.file, it.status()));
-    let statuses = statuses.chain(designs.iter().map(|it| (&it.file, it.status())));
+    let errors = scenarios().flat_map(|(position, outcome)| vec![position; outcome.errors().len()]);
+    let statuses = report.outcomes.iter().map(|outcome| (&outcome.file, outcome.status()));
+    let statuses = statuses.chain(designs.iter().map(|outcome| (&outcome.file, outcome.status())));
     ShardDocument {
         part: part.shard,
         model_revision: MODEL_REVISION,
         build: Build::of(catalogue::locks()),
         inputs: part.inputs.to_string(),
-        scenarios: scenarios().filter(|(_, it)| it.verdict.is_ok()).map(|(position, _)| position).collect(),
+        scenarios: scenarios()
+            .filter(|(_, outcome)| outcome.verdict.is_ok())
+            .map(|(position, _)| position)
+            .collect(),
         designs: reviewed(true).collect(),
         errors: errors.chain(reviewed(false)).collect(),
-        not_passed: statuses.filter(|(_, it)| *it != Status::Passed).map(|(file, _)| file.clone()).collect(),
+        not_passed: statuses
+            .filter(|(_, status)| *status != Status::Passed)
+            .map(|(file, _)| file.clone())
+            .collect(),
     }
 }

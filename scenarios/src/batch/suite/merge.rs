@@ -100,37 +100,42 @@ pub fn merge(files: &[(String, String)]) -> Result<Merged, MergeError> {
     let mut all =
         files.iter().map(|(name, text)| Stored::parse(name, text)).collect::<Result<Vec<_>, _>>()?;
     all.windows(2).try_for_each(|pair| pair[0].ensure_compatible(&pair[1]))?;
-    all.sort_by_key(|it| it.fields.interrupted);
-    let mut all = one_of_each(all, |it| it.shard.part)?;
-    if let Some(partial) = all.iter().find(|it| it.fields.interrupted) {
+    // Of a repeated shard, `one_of_each` keeps the first result, so the finished ones come first.
+    all.sort_by_key(|stored| stored.fields.interrupted);
+    let mut all = one_of_each(all, |stored| stored.shard.part)?;
+    if let Some(partial) = all.iter().find(|stored| stored.fields.interrupted) {
         return Err(MergeError::Interrupted(partial.name.to_owned()));
     }
-    let mut not_passed: Vec<String> = all.iter().flat_map(|it| it.shard.not_passed.clone()).collect();
+    let mut not_passed: Vec<String> = all.iter().flat_map(|stored| stored.shard.not_passed.clone()).collect();
     not_passed.sort();
-    let mut reproduced: Vec<String> = all.iter().flat_map(|it| it.fields.reproduced.clone()).collect();
+    let mut reproduced: Vec<String> =
+        all.iter().flat_map(|stored| stored.fields.reproduced.clone()).collect();
     reproduced.sort();
     let build = &all[0].shard.build;
     let is_from_other_build = !build.is_absent() && build.conflict(&Build::of(catalogue::locks())).is_some();
-    let exit = all.iter().fold(Exit::AsExpected, |exit, it| exit.and(it.exit));
+    let exit = all.iter().fold(Exit::AsExpected, |exit, stored| exit.and(stored.exit));
     let scenarios = in_order(
-        all.iter_mut().flat_map(|it| it.shard.scenarios.drain(..).zip(it.fields.scenarios.drain(..))),
+        all.iter_mut()
+            .flat_map(|stored| stored.shard.scenarios.drain(..).zip(stored.fields.scenarios.drain(..))),
     );
-    let designs =
-        in_order(all.iter_mut().flat_map(|it| it.shard.designs.drain(..).zip(it.fields.designs.drain(..))));
-    let errors =
-        in_order(all.iter_mut().flat_map(|it| it.shard.errors.drain(..).zip(it.fields.errors.drain(..))));
+    let designs = in_order(
+        all.iter_mut().flat_map(|stored| stored.shard.designs.drain(..).zip(stored.fields.designs.drain(..))),
+    );
+    let errors = in_order(
+        all.iter_mut().flat_map(|stored| stored.shard.errors.drain(..).zip(stored.fields.errors.drain(..))),
+    );
     let total = |count: fn(&Fields<&RawValue>) -> usize| {
-        all.iter().map(|it| count(&it.fields)).fold(0, usize::saturating_add)
+        all.iter().map(|stored| count(&stored.fields)).fold(0, usize::saturating_add)
     };
     let fields = Fields {
         scenarios,
         designs,
         errors,
-        passed: total(|it| it.passed),
+        passed: total(|fields| fields.passed),
         reproduced: reproduced.clone(),
-        failed: total(|it| it.failed),
-        inconclusive: total(|it| it.inconclusive),
-        not_judged: total(|it| it.not_judged),
+        failed: total(|fields| fields.failed),
+        inconclusive: total(|fields| fields.inconclusive),
+        not_judged: total(|fields| fields.not_judged),
         exit_code: exit.code(),
         ..all.swap_remove(0).fields
     };
@@ -144,6 +149,7 @@ pub fn merge(files: &[(String, String)]) -> Result<Merged, MergeError> {
     })
 }
 
+/// Sorts items by their positions in the whole suite.
 fn in_order<T>(positioned: impl Iterator<Item = (u64, T)>) -> Vec<T> {
     let mut items: Vec<_> = positioned.collect();
     items.sort_by_key(|(position, _)| *position);

@@ -57,7 +57,7 @@ use model::FaultModel;
 use space::Space;
 use swarm::Swarm;
 use topology::Topology;
-use trial::Trial;
+use trial::HuntTrial;
 
 pub use crate::verdict::nature::Nature;
 pub use counterexample::Counterexample;
@@ -153,9 +153,9 @@ pub struct Hunt {
     space: Space,
     topology: Topology,
     /// The trials of the systematic pass. Finding them takes runs, which not every use of a hunt needs.
-    placements: OnceLock<Vec<Trial>>,
+    placements: OnceLock<Vec<HuntTrial>>,
     /// The scenario's own runs, reduced to the faults that the model allows. The swarm builds on them.
-    scripted: Vec<Trial>,
+    scripted: Vec<HuntTrial>,
     /// The limit on the duration of a fault in the network, if any.
     partition_max_ns: Option<i64>,
     /// The limit on the time for which a link is slow or loses packets, if any.
@@ -180,7 +180,7 @@ impl Hunt {
                 faults.retain(|fault| model.allows(fault, row));
                 faults.truncate(model.max_faults);
                 if !faults.is_empty() {
-                    scripted.push(Trial { faults, ..space.baseline(seed) });
+                    scripted.push(HuntTrial { faults, ..space.baseline(seed) });
                 }
             }
         }
@@ -232,7 +232,7 @@ impl Hunt {
         (turn % 2 == 0 && index < self.placement_count()).then_some(index)
     }
 
-    fn placements(&self) -> &[Trial] {
+    fn placements(&self) -> &[HuntTrial] {
         self.placements.get_or_init(|| systematic::trials(&self.space, &self.topology, &self.model))
     }
 
@@ -241,7 +241,7 @@ impl Hunt {
     }
 
     /// Returns the trial with this number, with its network faults shortened to the hunt's limits.
-    fn trial(&self, number: u64) -> Trial {
+    fn trial(&self, number: u64) -> HuntTrial {
         let mut trial = match self.placement(number) {
             Some(index) => self.placements()[index as usize].clone(),
             None => Swarm::new(self, number).generate(&self.scripted),

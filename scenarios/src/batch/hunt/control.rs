@@ -13,7 +13,7 @@ use fencepost_models::catalogue::behaviour::{DEADLINE_CHECK, has_lease};
 use fencepost_models::harness::config::RunConfig;
 
 use super::oracle::{Observation, Stop};
-use super::trial::{Knob, Trial, is_at_message, nanos};
+use super::trial::{HuntTrial, Knob, is_at_message, nanos};
 use super::violation::Violation;
 use super::{Hunt, Nature, effect};
 use crate::execution::liveness::allowance::is_silencing;
@@ -206,12 +206,12 @@ impl Hunt {
 
     /// Returns the control with jobs that span the faults, and then also with faults that outlast every threshold.
     fn harsher(&self, control: &RunConfig) -> [RunConfig; 2] {
-        let mut busy = Trial::of(control);
+        let mut busy = HuntTrial::of(control);
         let horizon_ns = self.space.horizon_ns(&busy);
         self.space.set(&mut busy, Knob::Work, Span::exactly(horizon_ns));
         self.space.set(&mut busy, Knob::Jobs, Span::exactly(1));
         let faults = busy.faults.iter().map(|fault| effect::sized(fault, horizon_ns)).collect();
-        [busy.clone(), Trial { faults, ..busy }].map(|trial| {
+        [busy.clone(), HuntTrial { faults, ..busy }].map(|trial| {
             let RunConfig { limit, .. } = self.space.config(&trial);
             RunConfig { limit, ..trial.applied_to(control) }
         })

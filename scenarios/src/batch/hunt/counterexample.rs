@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::oracle::Observation;
 use super::space::LIMIT;
-use super::trial::{Knob, Trial, nanos};
+use super::trial::{HuntTrial, Knob, nanos};
 use super::violation::{Group, Violation, party_name, stall};
 use super::{Hunt, Nature};
 use crate::definition::expectation::Property;
@@ -77,7 +77,7 @@ impl Hunt {
     ///
     /// # Panics
     /// Panics if the trial is not a valid scenario, which is a bug in the generator.
-    pub(crate) fn counterexample(&self, trial: &Trial, group: Group<'_>, shrunk: bool) -> Counterexample {
+    pub(crate) fn counterexample(&self, trial: &HuntTrial, group: Group<'_>, shrunk: bool) -> Counterexample {
         let (row, (anomaly, cause, _)) = (self.row(), group);
         let title = format!("{} with fence {}: {anomaly}", row.lock.name, fence_name(row.fence));
         let description = format!("Found by `fencepost hunt`, in seed {}. Cause: {cause}.", trial.seed);
@@ -122,7 +122,7 @@ impl Hunt {
     }
 
     /// Returns the scenario with a trial's parameters and faults.
-    pub(super) fn builder(&self, trial: &Trial, title: &str, description: &str) -> Builder {
+    pub(super) fn builder(&self, trial: &HuntTrial, title: &str, description: &str) -> Builder {
         let mut builder = Builder::new(self.row(), title, description);
         for knob in Knob::ALL {
             // The default of `give_up_after` depends on the load, and a timeout that is set replaces a library's own.

@@ -5,7 +5,7 @@
 
 use super::oracle::{Observation, Stop};
 use super::swarm::Swarm;
-use super::trial::{Knob, MS, Trial};
+use super::trial::{HuntTrial, Knob, MS};
 use super::{Hunt, Property};
 use crate::syntax::quantity::Span;
 
@@ -17,10 +17,10 @@ const VARIATIONS_AFTER_BREACH: usize = 4;
 impl Hunt {
     /// Runs a numbered trial and any variations of it. Only the last run can have a violation. Returns `None` if the
     /// runs were cancelled.
-    pub(crate) fn explore(&self, number: u64, stop: Stop) -> Option<Vec<(Trial, Observation)>> {
+    pub(crate) fn explore(&self, number: u64, stop: Stop) -> Option<Vec<(HuntTrial, Observation)>> {
         // The complement gives the variations another random stream than the one that generated the trial.
         let mut swarm = Swarm::new(self, !number);
-        let (mut runs, mut trial) = (Vec::<(Trial, Observation)>::new(), self.trial(number));
+        let (mut runs, mut trial) = (Vec::<(HuntTrial, Observation)>::new(), self.trial(number));
         // The index of the nearest miss so far, and the number of variations that it has earned.
         let (mut nearest, mut allowed) = (0, 0);
         let mut is_aimed = false;
@@ -46,7 +46,7 @@ impl Hunt {
 
     /// Returns the trial with jobs that end just after a rival has read the data, before the holder can learn of it.
     /// Returns `None` if no rival overtook a holder, or if that would not change the trial.
-    fn aimed(&self, trial: &Trial, observation: &Observation) -> Option<Trial> {
+    fn aimed(&self, trial: &HuntTrial, observation: &Observation) -> Option<HuntTrial> {
         let after_ns = i64::try_from(observation.overtaken_after_ns?).ok()?;
         let work = after_ns + 20 * trial[Knob::Latency].high;
         let mut aimed = trial.clone();

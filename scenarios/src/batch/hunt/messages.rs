@@ -11,7 +11,7 @@ use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
 use super::model::FaultModel;
 use super::paths::{Paths, Site, work_until_renewal_ns};
 use super::space::{DELAYS_PER_WAIT, Space};
-use super::trial::{Knob, MS, PAUSE, SECOND, Trial, is_at_message, nanos};
+use super::trial::{HuntTrial, Knob, MS, PAUSE, SECOND, is_at_message, nanos};
 use crate::definition::fault::scene::Scene;
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::Span;
@@ -34,9 +34,9 @@ const ORPHANED_NS: i64 = 120 * SECOND;
 /// The trials that place faults at messages.
 pub(super) struct AtMessages {
     /// The trials with a single fault, and the blackouts and races.
-    pub singles: Vec<Trial>,
+    pub singles: Vec<HuntTrial>,
     /// The trials with a second fault, at a message that follows the first.
-    pub pairs: Vec<Trial>,
+    pub pairs: Vec<HuntTrial>,
 }
 
 /// The durations of a fault, in nanoseconds.
@@ -120,7 +120,7 @@ fn at_work(what: FaultKind, lasts_ns: i64) -> Fault {
 
 impl Planner<'_> {
     /// Returns a run of short jobs, and one whose jobs outlast a failed renewal and the expiry that follows.
-    fn loads(&self) -> [Trial; 2] {
+    fn loads(&self) -> [HuntTrial; 2] {
         let (mut short, mut long) = (self.space.baseline(0), self.space.baseline(0));
         // A rival must still hold the lock when a client reacts to a timeout, so this is not left to chance.
         let work_ns = short[Knob::Work].high.min(self.sizes.past_timeout * 5 / 2).max(short[Knob::Work].low);
@@ -140,7 +140,7 @@ impl Planner<'_> {
     }
 
     /// Returns the trials in which a job ends during a delayed renewal, alone and with a delay in the release as well.
-    fn release_races(&self, long: &Trial) -> Vec<Trial> {
+    fn release_races(&self, long: &HuntTrial) -> Vec<HuntTrial> {
         let Some(work_ns) = work_until_renewal_ns(self.space, long) else { return Vec::new() };
         let mut load = long.clone();
         let work_ns = (work_ns + self.sizes.within_timeout / 2) / MS * MS;
@@ -153,8 +153,8 @@ impl Planner<'_> {
 
     /// Returns a trial without a fault in which the release begins just after a renewal. A fault would excuse the wait
     /// for a lock that this race leaves behind, so an uneven latency has to reorder the messages.
-    fn calm_release_race(&self, long: &Trial, seed: u64) -> Option<Trial> {
-        let mut trial = Trial { seed, ..long.clone() };
+    fn calm_release_race(&self, long: &HuntTrial, seed: u64) -> Option<HuntTrial> {
+        let mut trial = HuntTrial { seed, ..long.clone() };
         let Span { low, high } = long[Knob::Latency];
         let high = high.max(self.sizes.within_timeout / DELAYS_PER_WAIT);
         self.space.set(&mut trial, Knob::Latency, Span { low, high });
@@ -164,7 +164,7 @@ impl Planner<'_> {
     }
 
     /// Returns the trials in which a holder renews just before its lease ends, and a delay lets a rival in meanwhile.
-    fn takeover_races(&self, long: &Trial) -> Vec<Trial> {
+    fn takeover_races(&self, long: &HuntTrial) -> Vec<HuntTrial> {
         let (mut load, lease_ns) = (long.clone(), long[Knob::Lease].low);
         self.space.set(&mut load, Knob::Work, Span::exactly(lease_ns * 6 / 5));
         self.space.set(&mut load, Knob::Retry, self.space.baseline(0)[Knob::Retry]);
@@ -174,9 +174,9 @@ impl Planner<'_> {
 
     /// Returns the trials in which a renewal arrives shortly before the next one, which may then skip its write, and
     /// the link fails afterwards.
-    fn late_renewals(&self, long: &Trial) -> Vec<Trial> {
+    fn late_renewals(&self, long: &HuntTrial) -> Vec<HuntTrial> {
         let Some(period) = self.space.config(long).renew_every() else { return Vec::new() };
-        let renewal_requests = |trial: &Trial| {
+        let renewal_requests = |trial: &HuntTrial| {
             let mut sites = Paths::default().explore(self.space, trial);
             sites.retain(|site| site.f == F::Renew && site.is_request && site.is_in_first_tenure);
             sites
@@ -202,7 +202,7 @@ impl Planner<'_> {
     }
 
     /// Returns `base` with a brief delay of each message that the first holder exchanges in an operation.
-    fn with_each_delayed(&self, base: &Trial, f: F) -> Vec<Trial> {
+    fn with_each_delayed(&self, base: &HuntTrial, f: F) -> Vec<HuntTrial> {
         let sites = Paths::default().explore(self.space, base);
         let own = sites.iter().filter(|site| site.f == f && site.is_in_first_tenure);
         self.trials(base, own.map(|site| self.delay(site, self.sizes.within_timeout)))
@@ -216,7 +216,7 @@ impl Planner<'_> {
     }
 
     /// Returns a cut that ends at each later attempt of the operation that it interrupts, so that its last resort runs.
-    fn longer_cuts(&self, opening: &Trial, sites: &[Site]) -> Vec<Trial> {
+    fn longer_cuts(&self, opening: &HuntTrial, sites: &[Site]) -> Vec<HuntTrial> {
         let Some(cut) = opening.faults.first() else { return Vec::new() };
         let is_retried = sites.iter().any(|site| site.is_retry && site.is_request);
         if !is_retried || !matches!(cut.what, FaultKind::Cut { .. }) {
@@ -224,14 +224,14 @@ impl Planner<'_> {
         }
         let lasting = |retries| {
             let lasts_ns = Some(self.sizes.past_timeout + retries * opening[Knob::Timeout].low);
-            Trial { faults: vec![Fault { lasts_ns, ..cut.clone() }], ..opening.clone() }
+            HuntTrial { faults: vec![Fault { lasts_ns, ..cut.clone() }], ..opening.clone() }
         };
         (1..RETRIES_MAX).map(lasting).collect()
     }
 
     /// Returns one trial for each of the faults that the hunt may inject, which adds it to those of `base`.
-    fn trials(&self, base: &Trial, faults: impl IntoIterator<Item = Fault>) -> Vec<Trial> {
-        let with = |fault| Trial { faults: [&base.faults[..], &[fault]].concat(), ..base.clone() };
+    fn trials(&self, base: &HuntTrial, faults: impl IntoIterator<Item = Fault>) -> Vec<HuntTrial> {
+        let with = |fault| HuntTrial { faults: [&base.faults[..], &[fault]].concat(), ..base.clone() };
         let is_allowed = |fault: &Fault| {
             base.faults.len() < self.model.max_faults && self.model.allows(fault, self.space.row)
         };
@@ -273,7 +273,7 @@ impl Planner<'_> {
 
     /// Returns the trials in which a cluster loses power at a commit, and a replica takes over with what it has on
     /// disk.
-    fn blackouts(&self, load: &Trial, site: &Site) -> Vec<Trial> {
+    fn blackouts(&self, load: &HuntTrial, site: &Site) -> Vec<HuntTrial> {
         let (server, servers) = self.servers(site);
         if site.is_request || !site.is_settled_commit || server == servers {
             return Vec::new();
@@ -283,7 +283,7 @@ impl Planner<'_> {
         // The server that has responded stays down, and the others return soon.
         for first in self.trials(load, [power_off(server, self.sizes.past_all)]) {
             for both in self.trials(&first, [power_off(servers.clone(), self.sizes.within_timeout)]) {
-                trials.extend((0..BLACKOUT_SEEDS).map(|seed| Trial { seed, ..both.clone() }));
+                trials.extend((0..BLACKOUT_SEEDS).map(|seed| HuntTrial { seed, ..both.clone() }));
             }
         }
         trials

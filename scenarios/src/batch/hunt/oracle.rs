@@ -9,7 +9,7 @@ use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 use serde::{Deserialize, Serialize};
 
-use super::trial::Trial;
+use super::trial::HuntTrial;
 use super::violation::{
     Group, INTERNAL_ERROR, Run, Violation, breach, corruptions, liveness, misordered_token, overlaps,
     overtaken_after_ns,
@@ -110,12 +110,12 @@ impl Observation {
 
 impl Hunt {
     /// Runs a trial. Returns `None` if it was cancelled.
-    pub(crate) fn observe(&self, trial: &Trial, stop: Stop) -> Option<Observation> {
+    pub(crate) fn observe(&self, trial: &HuntTrial, stop: Stop) -> Option<Observation> {
         self.observe_config(&self.space.config(trial), stop)
     }
 
     /// Runs a trial like [`observe`](Self::observe), but skips its end if that cannot reveal a violation.
-    pub(super) fn screen(&self, trial: &Trial, stop: Stop) -> Option<Observation> {
+    pub(super) fn screen(&self, trial: &HuntTrial, stop: Stop) -> Option<Observation> {
         let config = self.space.config(trial);
         // The data cannot change after the last write, unless a fault can reach the node that stores it.
         let is_ledger_safe = config.data() == DataPlacement::Elsewhere && !self.model.targets_resource;

@@ -10,7 +10,7 @@ use fencepost_models::harness::run::run_compact;
 use fencepost_sim::fault::{Fault, Trigger};
 
 use super::space::Space;
-use super::trial::{Knob, Trial};
+use super::trial::{HuntTrial, Knob};
 use crate::execution::panic;
 use crate::experiment::messages::by_operation;
 
@@ -66,7 +66,7 @@ pub(super) struct Paths {
 impl Paths {
     /// Runs a trial, and returns the messages of the operations that took a new path. If the trial has a fault, only
     /// later messages count.
-    pub fn explore(&mut self, space: &Space, trial: &Trial) -> Vec<Site> {
+    pub fn explore(&mut self, space: &Space, trial: &HuntTrial) -> Vec<Site> {
         // The search reports a panic when it meets it.
         let Ok((output, messages)) = panic::caught(|| run_listing_messages(&space.config(trial))) else {
             return Vec::new();
@@ -123,7 +123,7 @@ impl Paths {
 }
 
 /// Returns the duration of a job whose release begins as its first renewal does, judging by a run of longer jobs.
-pub(super) fn work_until_renewal_ns(space: &Space, long: &Trial) -> Option<i64> {
+pub(super) fn work_until_renewal_ns(space: &Space, long: &HuntTrial) -> Option<i64> {
     let entries = panic::caught(|| run_compact(&space.config(long)).entries).ok()?;
     let first = |f| entries.iter().find(|entry| matches!(&entry.event, Event::Invoke(op) if op.f == f));
     let early_ns = first(F::Release)?.time_ns.checked_sub(first(F::Renew)?.time_ns)?;

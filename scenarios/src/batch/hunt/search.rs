@@ -8,7 +8,7 @@ use rayon::ThreadPool;
 
 use super::oracle::{Observation, Stop};
 use super::report::{Origin, SCHEMA};
-use super::trial::{Trial, is_at_message};
+use super::trial::{HuntTrial, is_at_message};
 use super::{Budget, Coverage, Finding, Hunt, HuntError, Report, TURN};
 use crate::batch::shard::Shard;
 use crate::definition::fault::kinds;
@@ -24,7 +24,7 @@ impl Hunt {
     pub fn start(&self, budget: Budget, shard: Shard) -> Report {
         let faults_fired =
             self.topology.kinds.iter().map(|applicable| (applicable.kind.name.to_owned(), 0)).collect();
-        let has_message = |trial: &&Trial| trial.faults.iter().any(is_at_message);
+        let has_message = |trial: &&HuntTrial| trial.faults.iter().any(is_at_message);
         Report {
             schema: SCHEMA.to_owned(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -49,10 +49,10 @@ impl Hunt {
     /// Digests the first trials and one run. Equal settings do not prove that two builds search alike, so
     /// resuming and merging compare this too.
     fn fingerprint(&self) -> String {
-        let trials: Vec<Trial> = (0..2 * TURN).map(|run| self.trial(run)).collect();
+        let trials: Vec<HuntTrial> = (0..2 * TURN).map(|run| self.trial(run)).collect();
         let digest =
             self.observe(&trials[0], None).and_then(|run| run.result).map(|result| result.engine_digest);
-        let describe = |trial: &Trial| {
+        let describe = |trial: &HuntTrial| {
             serde_json::json!([trial.seed, trial.values.map(|span| [span.low, span.high]), trial.faults])
         };
         let trials: Vec<_> = trials.iter().chain(&self.scripted).map(describe).collect();
@@ -131,7 +131,7 @@ impl Hunt {
     }
 
     /// Adds the runs of one trial to the report. The first is the trial itself, and the others are its variations.
-    fn record(&self, report: &mut Report, number: u64, runs: &[(Trial, Observation)]) {
+    fn record(&self, report: &mut Report, number: u64, runs: &[(HuntTrial, Observation)]) {
         report.next_trial = Some(number + 1);
         report.coverage.trials += 1;
         if self.placement(number).is_some() {
@@ -145,7 +145,13 @@ impl Hunt {
         }
     }
 
-    fn record_findings(&self, report: &mut Report, number: u64, trial: &Trial, observation: &Observation) {
+    fn record_findings(
+        &self,
+        report: &mut Report,
+        number: u64,
+        trial: &HuntTrial,
+        observation: &Observation,
+    ) {
         for violation in &observation.violations {
             let origin = Origin { shared: violation.is_shared, faults: trial.faults.len(), trial: number };
             let as_found = || self.counterexample(trial, violation.group(), false);
@@ -193,7 +199,7 @@ impl Hunt {
 }
 
 impl Coverage {
-    fn add(&mut self, trial: &Trial, observation: &Observation) {
+    fn add(&mut self, trial: &HuntTrial, observation: &Observation) {
         self.runs += 1;
         self.runs_inherent += u64::from(observation.has_omitted);
         let Some(result) = observation.result.as_ref().filter(|_| observation.is_judged) else { return };

@@ -7,7 +7,7 @@ use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Share, Target, Trigger}
 use super::Hunt;
 use super::oracle::Stop;
 use super::space::SEEDS;
-use super::trial::{Knob, MS, SECOND, Trial};
+use super::trial::{HuntTrial, Knob, MS, SECOND};
 use super::violation::Group;
 use crate::definition::fault::kinds;
 use crate::execution::rerun;
@@ -27,7 +27,7 @@ const ROUND_MS: [i64; 18] = [
 
 impl Hunt {
     /// Returns a simpler trial with a violation in `group`, or `None` if the reduction was cancelled.
-    pub(crate) fn shrink(&self, trial: Trial, group: Group<'_>, stop: Stop) -> Option<Trial> {
+    pub(crate) fn shrink(&self, trial: HuntTrial, group: Group<'_>, stop: Stop) -> Option<HuntTrial> {
         let run = self.observe(&trial, stop)?;
         let may_be_shared = run.violation(group).is_none_or(|violation| violation.is_shared);
         let mut shrinker =
@@ -41,7 +41,7 @@ impl Hunt {
         }
         // An earlier step may have left a lower seed that also fails.
         shrinker.tried.clear();
-        shrinker.reduce(1, |best| (0..best.seed).map(|seed| Trial { seed, ..best.clone() }).collect())?;
+        shrinker.reduce(1, |best| (0..best.seed).map(|seed| HuntTrial { seed, ..best.clone() }).collect())?;
         Some(shrinker.best)
     }
 }
@@ -52,16 +52,16 @@ struct Shrinker<'a> {
     /// Whether the result may also break the lock's corrected version, because the original trial does.
     may_be_shared: bool,
     stop: Stop,
-    best: Trial,
+    best: HuntTrial,
     /// No trial runs twice, which also rules out cycles.
-    tried: Vec<Trial>,
+    tried: Vec<HuntTrial>,
 }
 
 impl Shrinker<'_> {
     /// Tries each kind of simplification once, those that remove the most first. Returns `None` if it was cancelled.
     fn pass(&mut self) -> Option<()> {
         let Hunt { space, model, .. } = self.hunt;
-        let with = |trial: &Trial, knob, value| edited(trial, |trial| space.set(trial, knob, value));
+        let with = |trial: &HuntTrial, knob, value| edited(trial, |trial| space.set(trial, knob, value));
         // A fault that stays is reported as a cause, so it gets the same test as in a replay.
         self.reduce(rerun::SEEDS, |best| {
             (0..best.faults.len())
@@ -104,12 +104,12 @@ impl Shrinker<'_> {
     }
 
     /// Moves to the first failing candidate for as long as there is one. Each is tried in `seeds` seeds, its own first.
-    fn reduce(&mut self, seeds: u64, candidates: impl Fn(&Trial) -> Vec<Trial>) -> Option<()> {
+    fn reduce(&mut self, seeds: u64, candidates: impl Fn(&HuntTrial) -> Vec<HuntTrial>) -> Option<()> {
         'simpler: loop {
             for candidate in candidates(&self.best) {
                 let other_seeds = (1..seeds).map(|step| (candidate.seed + step) % SEEDS);
                 for seed in [candidate.seed].into_iter().chain(other_seeds) {
-                    let trial = Trial { seed, ..candidate.clone() };
+                    let trial = HuntTrial { seed, ..candidate.clone() };
                     if self.tried.len() >= RUNS_MAX || self.tried.contains(&trial) {
                         continue;
                     }
@@ -146,7 +146,7 @@ fn occurrence(trigger: &mut Trigger) -> Option<&mut i64> {
 }
 
 /// Moves all faults together, so that the earliest fires at the first occurrence of its trigger.
-fn earlier(trial: &Trial) -> Option<Trial> {
+fn earlier(trial: &HuntTrial) -> Option<HuntTrial> {
     let mut trial = trial.clone();
     let all: Vec<&mut i64> =
         trial.faults.iter_mut().filter_map(|fault| occurrence(&mut fault.when)).collect();

@@ -12,7 +12,7 @@ use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run_compact;
 use fencepost_models::workload::Pace;
 
-use super::trial::{Knob, SECOND, Trial, delay_ns, duration, nanos};
+use super::trial::{HuntTrial, Knob, SECOND, delay_ns, duration, nanos};
 use super::{HuntError, Property};
 use crate::definition::parameters::{Origin, Parameter};
 use crate::definition::scenario::{Row, Scenario};
@@ -57,7 +57,7 @@ pub(super) struct Space {
     base: Scenario,
     configs: Vec<RunConfig>,
     /// The trial without faults for each of the [`SEEDS`].
-    baselines: Vec<Trial>,
+    baselines: Vec<HuntTrial>,
     /// The service's own timers, such as a failure detection timeout or a lock-delay.
     timers_ns: Vec<i64>,
     /// The timers that are too long for a fault to outlast, with their durations in nanoseconds.
@@ -80,7 +80,8 @@ impl Space {
         let base = base.inherit(timeout).inherit(&shared).build("hunt", "hunt");
         let base = base.map_err(HuntError::Invalid)?;
         let baseline = |seed| {
-            let mut trial = Trial { faults: Vec::new(), ..Trial::of(&scenario.run_config(row, seed)) };
+            let mut trial =
+                HuntTrial { faults: Vec::new(), ..HuntTrial::of(&scenario.run_config(row, seed)) };
             // A stall shows only while a client waits.
             if property.includes(Property::Liveness) && fixed(Knob::GiveUpAfter.name()).is_none() {
                 trial[Knob::GiveUpAfter] = Span::exactly(START_MAX);
@@ -146,29 +147,29 @@ impl Space {
     }
 
     /// Returns the fault-free trial with the starting parameters.
-    pub fn baseline(&self, seed: u64) -> Trial {
+    pub fn baseline(&self, seed: u64) -> HuntTrial {
         self.baselines[(seed % SEEDS) as usize].clone()
     }
 
     /// Returns the value that a parameter has in a file that omits it.
     pub fn default_of(&self, knob: Knob) -> Span {
-        Trial::of(&self.configs[0])[knob]
+        HuntTrial::of(&self.configs[0])[knob]
     }
 
     /// Sets a parameter, unless the user has fixed it.
-    pub fn set(&self, trial: &mut Trial, knob: Knob, value: Span) {
+    pub fn set(&self, trial: &mut HuntTrial, knob: Knob, value: Span) {
         if !self.fixed.contains(&knob) {
             trial[knob] = value;
         }
     }
 
     /// Makes clients poll less often during long work and faults, where polling would dominate the cost of a run.
-    pub fn pace_retries(&self, trial: &mut Trial) {
+    pub fn pace_retries(&self, trial: &mut HuntTrial) {
         self.pace_retries_for(trial, trial.faults.iter().map(extent_ns).max().unwrap_or(0));
     }
 
     /// Paces the retries for a fault that lasts `fault_ns`.
-    pub fn pace_retries_for(&self, trial: &mut Trial, fault_ns: i64) {
+    pub fn pace_retries_for(&self, trial: &mut HuntTrial, fault_ns: i64) {
         let longest = fault_ns.max(trial[Knob::Work].high);
         let Span { low, high } = trial[Knob::Retry];
         // About 30 polls during the longest wait are enough, as long as one lease still has six.
@@ -178,7 +179,7 @@ impl Space {
     }
 
     /// Returns the run of a trial.
-    pub fn config(&self, trial: &Trial) -> RunConfig {
+    pub fn config(&self, trial: &HuntTrial) -> RunConfig {
         let mut config = match self.configs.get(trial.seed as usize) {
             Some(base) => trial.applied_to(base),
             None => trial.applied_to(&self.base.run_config(self.row, trial.seed)),
@@ -191,13 +192,13 @@ impl Space {
     }
 
     /// Returns the durations at which the behaviour of the lock can change.
-    pub fn thresholds_ns(&self, trial: &Trial) -> Vec<i64> {
+    pub fn thresholds_ns(&self, trial: &HuntTrial) -> Vec<i64> {
         [&[trial[Knob::Timeout].low, trial[Knob::Lease].low][..], &self.timers_ns].concat()
     }
 
     /// Returns the shortest lease or timeout that leaves room for requests in a healthy system, given its latency and
     /// disks.
-    pub fn shortest_wait_ns(&self, trial: &Trial) -> i64 {
+    pub fn shortest_wait_ns(&self, trial: &HuntTrial) -> i64 {
         let config = &self.configs[0];
         let settings = self.row.lock.family.settings.iter();
         let delay_settings =
@@ -218,20 +219,20 @@ impl Space {
     }
 
     /// Returns a duration that outlasts the thresholds in sequence. A service may take two leases to expire one.
-    pub fn horizon_ns(&self, trial: &Trial) -> i64 {
+    pub fn horizon_ns(&self, trial: &HuntTrial) -> i64 {
         trial[Knob::Lease].low * 5 / 2 + self.longest_timer_ns() * 6 / 5 + 5 * trial[Knob::Timeout].low
     }
 
     /// Returns the time within which a lock must recover after the last fault has healed. TCP backs off for about as
     /// long as a fault lasted, and clients for up to 32 retry delays.
-    pub fn recovery_ns(&self, trial: &Trial) -> i64 {
+    pub fn recovery_ns(&self, trial: &HuntTrial) -> i64 {
         let own = self.horizon_ns(trial) + 32 * trial[Knob::Retry].high;
         trial.faults.iter().map(extent_ns).fold(own, i64::saturating_add).min(DURATION_MAX)
     }
 
     /// Returns a time limit that leaves room for all jobs, all faults and the recovery from them. In a hunt for
     /// liveness failures it also outlasts the allowance, or a lock that stays stuck would go unjudged.
-    fn limit_ns(&self, trial: &Trial, config: &RunConfig) -> i64 {
+    fn limit_ns(&self, trial: &HuntTrial, config: &RunConfig) -> i64 {
         const MINUTE: i64 = 60 * SECOND;
         let is_scheduled = self.row.workload.pace == Pace::AtEachTick;
         let tick = if is_scheduled { nanos(self.configs[0].tick_every) } else { 0 };

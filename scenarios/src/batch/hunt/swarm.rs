@@ -15,7 +15,7 @@ use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Trigger};
 
 use super::space::{SEEDS, Space};
 use super::topology::{Applicable, START_NS, Topology, Victim};
-use super::trial::{Knob, MS, Trial};
+use super::trial::{HuntTrial, Knob, MS};
 use super::{Hunt, effect};
 use crate::definition::scenario::Row;
 use crate::execution::liveness::allowance::extent_ns;
@@ -28,7 +28,7 @@ pub(super) struct Swarm<'a> {
     topology: &'a Topology,
     max_faults: usize,
     /// The trial under construction.
-    trial: Trial,
+    trial: HuntTrial,
 }
 
 impl<'a> Swarm<'a> {
@@ -41,7 +41,7 @@ impl<'a> Swarm<'a> {
     }
 
     /// Generates a trial. A quarter of them extend one of the `scripted` trials, if there are any.
-    pub fn generate(mut self, scripted: &[Trial]) -> Trial {
+    pub fn generate(mut self, scripted: &[HuntTrial]) -> HuntTrial {
         let count = self.draw(1..=self.max_faults);
         if !scripted.is_empty() && self.chance(0.25) {
             self.trial = self.pick(scripted).clone();
@@ -56,7 +56,7 @@ impl<'a> Swarm<'a> {
     }
 
     /// Returns `trial` with another load, or with one fault changed or added.
-    pub fn variation(&mut self, trial: Trial) -> Trial {
+    pub fn variation(&mut self, trial: HuntTrial) -> HuntTrial {
         self.trial = trial;
         let count = self.trial.faults.len();
         let index = self.draw(0..count.max(1));

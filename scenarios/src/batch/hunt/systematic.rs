@@ -15,7 +15,7 @@ use super::messages::AtMessages;
 use super::model::FaultModel;
 use super::space::Space;
 use super::topology::{Applicable, START_NS, Topology, Victim};
-use super::trial::{Knob, MS, PAUSE, Trial};
+use super::trial::{HuntTrial, Knob, MS, PAUSE};
 use crate::definition::fault::{kinds, scene};
 use crate::execution::liveness::allowance::extent_ns;
 use crate::syntax::quantity::Span;
@@ -43,7 +43,7 @@ struct Placement<'a> {
 }
 
 /// Returns the trials of the pass, ordered so that any prefix samples every kind.
-pub(super) fn trials(space: &Space, topology: &Topology, model: &FaultModel) -> Vec<Trial> {
+pub(super) fn trials(space: &Space, topology: &Topology, model: &FaultModel) -> Vec<HuntTrial> {
     let mut random = RngStream::new(0, RngDomain::Faults, 0);
     let mut queues = Vec::new();
     for applicable in &topology.kinds {
@@ -82,7 +82,7 @@ pub(super) fn trials(space: &Space, topology: &Topology, model: &FaultModel) -> 
 }
 
 /// Merges queues, each given after its weight, so that any prefix draws from them in proportion to those weights.
-fn interleave(queues: Vec<(usize, Vec<Trial>)>) -> Vec<Trial> {
+fn interleave(queues: Vec<(usize, Vec<HuntTrial>)>) -> Vec<HuntTrial> {
     let mut ranked = Vec::new();
     for (weight, queue) in queues {
         for (position, trial) in queue.into_iter().enumerate() {
@@ -94,9 +94,9 @@ fn interleave(queues: Vec<(usize, Vec<Trial>)>) -> Vec<Trial> {
 }
 
 impl Placement<'_> {
-    fn trial(&self, seed: u64, space: &Space, model: &FaultModel) -> Trial {
+    fn trial(&self, seed: u64, space: &Space, model: &FaultModel) -> HuntTrial {
         let Placement { form, size_ns, .. } = self;
-        let mut trial = Trial { faults: vec![effect::sized(form, *size_ns)], ..space.baseline(seed) };
+        let mut trial = HuntTrial { faults: vec![effect::sized(form, *size_ns)], ..space.baseline(seed) };
         if self.is_paused {
             trial.faults.push(effect::sized(&Fault { what: PAUSE, ..form.clone() }, *size_ns));
         }

@@ -13,7 +13,7 @@ use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
 use super::effect;
 use super::model::{FaultModel, resource};
 use super::space::Space;
-use super::trial::{Knob, MS, Trial};
+use super::trial::{HuntTrial, Knob, MS};
 use crate::definition::fault::fit::fits;
 use crate::definition::fault::kinds::{FaultKindInfo, Needs};
 use crate::definition::fault::scene::Scene;
@@ -265,7 +265,7 @@ fn find_triggers(victims: &mut [Victim], space: &Space, scene: &Scene) {
 
 /// Runs jobs that are long enough to need a renewal. Returns `None` after a panic, which the search will report.
 fn probe_run(space: &Space, faults: Vec<Fault>) -> Option<RunOutput> {
-    let mut trial = Trial { faults, ..space.baseline(0) };
+    let mut trial = HuntTrial { faults, ..space.baseline(0) };
     let work = Span::exactly(trial[Knob::Lease].low * 3 / 4);
     space.set(&mut trial, Knob::Work, work);
     space.set(&mut trial, Knob::Jobs, Span::exactly(1));

@@ -45,14 +45,14 @@ impl Knob {
 
 /// The choices that a hunt makes for one run. `Space::config` derives the run's configuration from them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Trial {
+pub(crate) struct HuntTrial {
     pub seed: u64,
     /// The value of each [`Knob`]. Only those that are drawn at each use can be ranges.
     pub values: [Span; Knob::ALL.len()],
     pub faults: Vec<Fault>,
 }
 
-impl Index<Knob> for Trial {
+impl Index<Knob> for HuntTrial {
     type Output = Span;
 
     fn index(&self, knob: Knob) -> &Span {
@@ -60,15 +60,15 @@ impl Index<Knob> for Trial {
     }
 }
 
-impl IndexMut<Knob> for Trial {
+impl IndexMut<Knob> for HuntTrial {
     fn index_mut(&mut self, knob: Knob) -> &mut Span {
         &mut self.values[knob as usize]
     }
 }
 
-impl Trial {
+impl HuntTrial {
     /// Returns the seed, the searched parameters and the faults of a run.
-    pub fn of(config: &RunConfig) -> Trial {
+    pub fn of(config: &RunConfig) -> HuntTrial {
         let range =
             |times: &RangeInclusive<Duration>| Span { low: nanos(*times.start()), high: nanos(*times.end()) };
         let values = Knob::ALL.map(|knob| match knob {
@@ -82,7 +82,7 @@ impl Trial {
             Knob::Timeout => Span::exactly(nanos(config.timeout)),
             Knob::GiveUpAfter => Span::exactly(nanos(config.give_up_after)),
         });
-        Trial { seed: config.seed, values, faults: config.faults.clone() }
+        HuntTrial { seed: config.seed, values, faults: config.faults.clone() }
     }
 
     /// Returns `base` with the parameters and faults of this trial.

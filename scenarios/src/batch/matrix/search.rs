@@ -13,7 +13,7 @@ use fencepost_sim::fault::FaultKind;
 use super::plan::unfenced;
 use super::{Cell, Family, best_fence};
 use crate::batch::hunt::oracle::{Observation, Stop};
-use crate::batch::hunt::trial::Trial;
+use crate::batch::hunt::trial::HuntTrial;
 use crate::batch::hunt::violation::{Violation, breach};
 use crate::batch::hunt::{Counterexample, Hunt, Property, Request};
 use crate::definition::fault::kinds;
@@ -86,7 +86,7 @@ struct Witness<'a> {
     scenario: &'a Scenario,
     fence: FenceMode,
     property: Property,
-    trial: Trial,
+    trial: HuntTrial,
     violation: Violation,
 }
 
@@ -223,7 +223,7 @@ impl Task {
                 let config = scenario.run_config(hunt.row(), seed);
                 let observation = hunt.observe_config(&config, stop)?;
                 has_bad_tokens |= hunt.has_bad_tokens(&observation);
-                if seen.add(&hunt, scenario, &Trial::of(&config), observation) {
+                if seen.add(&hunt, scenario, &HuntTrial::of(&config), observation) {
                     return Some(true);
                 }
             }
@@ -264,7 +264,7 @@ impl<'a> Seen<'a> {
         &mut self,
         hunt: &Hunt,
         scenario: &'a Scenario,
-        trial: &Trial,
+        trial: &HuntTrial,
         mut observation: Observation,
     ) -> bool {
         let fence = hunt.row().fence;

@@ -11,7 +11,7 @@ use fencepost_sim::internal::Action;
 use fencepost_sim::internal::system_fault::SystemKind;
 
 use crate::batch::hunt::Hunt;
-use crate::batch::hunt::trial::{Knob, Trial};
+use crate::batch::hunt::trial::{HuntTrial, Knob};
 use crate::syntax::quantity::{MS, SECOND};
 use crate::verdict::safeguards::BlindRetry;
 
@@ -19,12 +19,12 @@ use crate::verdict::safeguards::BlindRetry;
 const SEEDS: u64 = 3;
 
 /// Returns deployments that stop the holder before, during and after its write.
-pub(super) fn deployments(hunt: &Hunt) -> Vec<Trial> {
+pub(super) fn deployments(hunt: &Hunt) -> Vec<HuntTrial> {
     stop_holder(hunt, &FaultKind::Terminate, Hunt::calm)
 }
 
 /// Returns trials that leave the outcome of a write unknown, so that the client retries it.
-pub(super) fn retries(hunt: &Hunt, retry: BlindRetry) -> Vec<Trial> {
+pub(super) fn retries(hunt: &Hunt, retry: BlindRetry) -> Vec<HuntTrial> {
     match retry {
         BlindRetry::Job => stop_holder(hunt, &FaultKind::Kill, Hunt::lone_client),
         BlindRetry::Write => (0..SEEDS).filter_map(|seed| delay_last_write(hunt, seed)).collect(),
@@ -32,7 +32,7 @@ pub(super) fn retries(hunt: &Hunt, retry: BlindRetry) -> Vec<Trial> {
 }
 
 /// Returns `true` if a trial puts a retry to the test.
-pub(super) fn provokes(hunt: &Hunt, trial: &Trial, retry: BlindRetry) -> bool {
+pub(super) fn provokes(hunt: &Hunt, trial: &HuntTrial, retry: BlindRetry) -> bool {
     let entries = run_compact(&hunt.config(trial)).entries;
     let is_applied =
         |op| entries.iter().any(|entry| matches!(&entry.event, Event::Apply(apply) if apply.op == op));
@@ -50,41 +50,41 @@ pub(super) fn provokes(hunt: &Hunt, trial: &Trial, retry: BlindRetry) -> bool {
 
 /// Returns trials in which the server that has just acknowledged a write loses power, which shows whether the write was
 /// durable. The server restarts or, if it has replicas, is replaced by one that it could not reach.
-pub(super) fn server_losses(hunt: &Hunt) -> Vec<Trial> {
+pub(super) fn server_losses(hunt: &Hunt) -> Vec<HuntTrial> {
     let mut trials = Vec::new();
     for calm in (0..SEEDS).map(|seed| hunt.calm(seed)) {
         let Some((_, server)) = writes(hunt, &calm) else { continue };
         let fault = |what, when, lasts_ns| Fault { what, target: server.clone(), when, lasts_ns };
         let acknowledged = first("write-response", calm[Knob::Latency].high);
         let power_off = |lasts_ns| fault(FaultKind::PowerOff, acknowledged.clone(), lasts_ns);
-        trials.push(Trial { faults: vec![power_off(Some(300 * MS))], ..calm.clone() });
+        trials.push(HuntTrial { faults: vec![power_off(Some(300 * MS))], ..calm.clone() });
         if hunt.row().lock.profile().failover_setting.is_some() {
             let cut = fault(
                 FaultKind::Cut { to: all_servers(), both_ways: true },
                 first("write-request", 0),
                 Some(2 * SECOND),
             );
-            trials.push(Trial { faults: vec![cut, power_off(None)], ..calm });
+            trials.push(HuntTrial { faults: vec![cut, power_off(None)], ..calm });
         }
     }
     trials.into_iter().filter_map(|trial| hunt.if_valid(trial)).collect()
 }
 
 /// Returns trials in which every Redis server is flushed while the holder works, or once it has written.
-pub(super) fn flushes(hunt: &Hunt) -> Vec<Trial> {
+pub(super) fn flushes(hunt: &Hunt) -> Vec<HuntTrial> {
     let events = [GRANT, GRANT, "write-response"].into_iter().cycle();
     let mut trials = Vec::new();
     for (seed, event) in (0..4 * SEEDS).zip(events) {
         let what = Action::System(SystemKind::Flush).into_kind();
         let flush = Fault { what, target: all_servers(), when: first(event, 0), lasts_ns: None };
-        trials.push(Trial { faults: vec![flush], ..hunt.calm(seed) });
+        trials.push(HuntTrial { faults: vec![flush], ..hunt.calm(seed) });
     }
     trials
 }
 
 /// Returns trials in which `what` stops the first writer before its write, as it commits, and at its release. `load`
 /// gives the trial without faults for a seed.
-fn stop_holder(hunt: &Hunt, what: &FaultKind, load: fn(&Hunt, u64) -> Trial) -> Vec<Trial> {
+fn stop_holder(hunt: &Hunt, what: &FaultKind, load: fn(&Hunt, u64) -> HuntTrial) -> Vec<HuntTrial> {
     let mut trials = Vec::new();
     for calm in (0..SEEDS).map(|seed| load(hunt, seed)) {
         let (output, messages) = run_listing_messages(&hunt.config(&calm));
@@ -96,23 +96,26 @@ fn stop_holder(hunt: &Hunt, what: &FaultKind, load: fn(&Hunt, u64) -> Trial) -> 
             Trigger::Event { name: "write-request".to_owned(), occurrence: requests as i64, after_ns: 0 };
         for when in [before_write(1), sent, first("release-request", 0)] {
             let fault = Fault { what: what.clone(), target: target.clone(), when, lasts_ns: Some(SECOND) };
-            trials.extend(hunt.if_valid(Trial { faults: vec![fault], ..calm.clone() }));
+            trials.extend(hunt.if_valid(HuntTrial { faults: vec![fault], ..calm.clone() }));
         }
     }
     trials
 }
 
 /// Delays a write beyond its timeout. It is the last one, because the next holder's token would fence it off.
-fn delay_last_write(hunt: &Hunt, seed: u64) -> Option<Trial> {
+fn delay_last_write(hunt: &Hunt, seed: u64) -> Option<HuntTrial> {
     let calm = hunt.lone_client(seed);
     let (count, to) = writes(hunt, &calm)?;
     let (what, target) = (FaultKind::HoldMessage { to }, Target::Role("holder".to_owned()));
     let lasts_ns = Some(calm[Knob::Timeout].high * (2 + seed as i64));
-    hunt.if_valid(Trial { faults: vec![Fault { what, target, when: before_write(count), lasts_ns }], ..calm })
+    hunt.if_valid(HuntTrial {
+        faults: vec![Fault { what, target, when: before_write(count), lasts_ns }],
+        ..calm
+    })
 }
 
 /// Returns the number of writes in a trial, and the node that receives the last one.
-fn writes(hunt: &Hunt, trial: &Trial) -> Option<(i64, Target)> {
+fn writes(hunt: &Hunt, trial: &HuntTrial) -> Option<(i64, Target)> {
     let (output, messages) = run_listing_messages(&hunt.config(trial));
     let server = messages.iter().rfind(|message| message.event == "write-request")?.server;
     let count = output.entries.iter().filter_map(write_of).count();

@@ -4,7 +4,7 @@ use fencepost_models::internal::FLUSH;
 
 use super::{Design, ReviewError, aimed};
 use crate::batch::hunt::Property;
-use crate::batch::hunt::trial::Trial;
+use crate::batch::hunt::trial::HuntTrial;
 use crate::batch::incident::deployment_outage;
 use crate::execution::runner::Options;
 use crate::verdict::design::is_fenced;
@@ -35,8 +35,9 @@ fn flush(design: &Design, options: &Options) -> Result<Option<bool>, ReviewError
         return Ok(None);
     }
     let hunt = design.hunt(Property::Data)?;
-    let observe =
-        |trial: &Trial| hunt.observe_alone(&hunt.config(trial), options.stop).ok_or(ReviewError::Interrupted);
+    let observe = |trial: &HuntTrial| {
+        hunt.observe_alone(&hunt.config(trial), options.stop).ok_or(ReviewError::Interrupted)
+    };
     let (mut is_tested, mut is_guarded) = (false, is_fenced(design.row()) && !design.holds_data());
     for trial in aimed::flushes(&hunt) {
         let run = observe(&trial)?;
@@ -45,7 +46,7 @@ fn flush(design: &Design, options: &Options) -> Result<Option<bool>, ReviewError
         }
         // A long job can outlast a lease by itself, and that is not the doing of the flush.
         if !run.violations.is_empty()
-            && observe(&Trial { faults: Vec::new(), ..trial })?.violations.is_empty()
+            && observe(&HuntTrial { faults: Vec::new(), ..trial })?.violations.is_empty()
         {
             return Ok(Some(true));
         }

@@ -17,7 +17,7 @@ use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 use super::aimed::all_servers;
 use super::steering::{TAKEOVER_NS, overlap, write_sent_ns};
 use crate::batch::hunt::Hunt;
-use crate::batch::hunt::trial::{Knob, Trial};
+use crate::batch::hunt::trial::{HuntTrial, Knob};
 use crate::definition::fault::PAUSE;
 use crate::syntax::quantity::{MS, SECOND};
 
@@ -25,7 +25,7 @@ use crate::syntax::quantity::{MS, SECOND};
 const SUSPENDED_CLOCK: FaultKind = FaultKind::ClockRate { wall_ppm: 0, monotonic_ppm: -999_999 };
 
 /// Returns trials in which two holders may have the same token, and both read before either writes.
-pub(super) fn trials(hunt: &Hunt) -> Vec<Trial> {
+pub(super) fn trials(hunt: &Hunt) -> Vec<HuntTrial> {
     let pair = hunt.two_clients();
     let header = run_compact(&hunt.config(&pair)).header;
     match header.locks[0].tokens {
@@ -41,7 +41,7 @@ pub(super) fn trials(hunt: &Hunt) -> Vec<Trial> {
 }
 
 /// Sets the next holder's clock back by the difference between the two tokens, which count milliseconds.
-fn align_clocks(hunt: &Hunt, base: &Trial) -> Option<Trial> {
+fn align_clocks(hunt: &Hunt, base: &HuntTrial) -> Option<HuntTrial> {
     let mut trial = overlap(hunt, base, 1, false)?;
     let output = run_compact(&hunt.config(&trial));
     let mut grants = output.entries.iter().filter_map(|entry| match &entry.event {
@@ -59,14 +59,14 @@ fn align_clocks(hunt: &Hunt, base: &Trial) -> Option<Trial> {
 }
 
 /// Suspends the first holder before it reads its token, until the next holder has the lock.
-fn suspend_after_grant(hunt: &Hunt, base: &Trial) -> Option<Trial> {
+fn suspend_after_grant(hunt: &Hunt, base: &HuntTrial) -> Option<HuntTrial> {
     let suspension = |ns| {
         let when = Trigger::Point { name: AFTER_ACQUIRE.to_owned(), passing: 1 };
         let target = Target::Role(WAITER.to_owned());
         let fault = |what| Fault { what, target: target.clone(), when: when.clone(), lasts_ns: Some(ns) };
-        hunt.if_valid(Trial { faults: vec![fault(SUSPENDED_CLOCK), fault(PAUSE)], ..base.clone() })
+        hunt.if_valid(HuntTrial { faults: vec![fault(SUSPENDED_CLOCK), fault(PAUSE)], ..base.clone() })
     };
-    let first_grant_ns = |trial: &Trial| {
+    let first_grant_ns = |trial: &HuntTrial| {
         let entries = run_compact(&hunt.config(trial)).entries;
         let grant =
             entries.iter().find(|entry| matches!(&entry.event, Event::Ok(op) if op.f == F::Acquire))?;
@@ -87,7 +87,7 @@ fn suspend_after_grant(hunt: &Hunt, base: &Trial) -> Option<Trial> {
 }
 
 /// Returns trials in which each server in turn misses the first grant, and then replaces all the others.
-fn promote_stragglers(hunt: &Hunt, base: &Trial, servers: &[String]) -> Vec<Trial> {
+fn promote_stragglers(hunt: &Hunt, base: &HuntTrial, servers: &[String]) -> Vec<HuntTrial> {
     let mut trials = Vec::new();
     for straggler in servers {
         // The absence of a primary must outlast a failover. A replica that is away for so long may not stand for
@@ -103,11 +103,11 @@ fn promote_stragglers(hunt: &Hunt, base: &Trial, servers: &[String]) -> Vec<Tria
 /// once the straggler has been isolated for `absence_ns`.
 fn promote_straggler(
     hunt: &Hunt,
-    base: &Trial,
+    base: &HuntTrial,
     servers: &[String],
     straggler: &str,
     absence_ns: i64,
-) -> Option<Trial> {
+) -> Option<HuntTrial> {
     // Replication has begun by then.
     const START_NS: i64 = 10 * SECOND;
     let fault = |what, node: &str, from_ns, until_ns: i64| Fault {
@@ -127,7 +127,7 @@ fn promote_straggler(
         faults.extend(
             others.map(|server| fault(FaultKind::PowerOff, server, write_ns, write_ns + TAKEOVER_NS)),
         );
-        hunt.if_valid(Trial { faults, ..base.clone() })
+        hunt.if_valid(HuntTrial { faults, ..base.clone() })
     };
     let write_ns = write_sent_ns(hunt, &schedule(START_NS + absence_ns + TAKEOVER_NS)?, 1)?;
     overlap(hunt, &schedule(write_ns + MS)?, 1, false)

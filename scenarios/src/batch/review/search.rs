@@ -13,7 +13,7 @@ use super::{Assessment, Design, HEADLINES, Outcome, ReviewError, aimed, repeated
 use crate::batch::hunt::messages::is_blackout;
 use crate::batch::hunt::oracle::Observation;
 use crate::batch::hunt::search::in_order;
-use crate::batch::hunt::trial::Trial;
+use crate::batch::hunt::trial::HuntTrial;
 use crate::batch::hunt::violation::{Violation, breach};
 use crate::batch::hunt::{Counterexample, Hunt, Property};
 use crate::definition::design::Test;
@@ -54,7 +54,7 @@ pub struct Witness {
 }
 
 /// A trial, and the built-in scenario from which it comes.
-type Lead = (Trial, Option<&'static str>);
+type Lead = (HuntTrial, Option<&'static str>);
 
 impl Assessment {
     /// Searches each test that has not failed, then the other known faults. A changed design also faces each run in
@@ -109,13 +109,13 @@ impl Assessment {
         // A token repeats only after some fault, which the runs that broke the tokens have found.
         let trial_of = |found: &Counterexample| {
             let scenario = found.parse("counterexample").ok()?;
-            Some(Trial::of(&scenario.run_config(row, found.seed)))
+            Some(HuntTrial::of(&scenario.run_config(row, found.seed)))
         };
         let witnessed = self.witnesses.iter().map(|witness| &witness.counterexample);
         let found = witnessed.chain(&self.token_breaks).filter_map(trial_of);
         let restarts_ledger = narration.gap == Some(Gap::ForgottenToken);
         let scripted = self.faults.iter().filter(|test| test.outcome == Outcome::BadToken);
-        let scripted = scripted.map(|test| Trial::of(&test.scenario.run_config(row, 0)));
+        let scripted = scripted.map(|test| HuntTrial::of(&test.scenario.run_config(row, 0)));
         let bases = found.chain(scripted).chain([hunt.calm(0)]);
         let trials = bases.flat_map(|base| steering::overlaps(hunt, &base, restarts_ledger));
         let leads = Vec::from_iter(trials.chain(steering::late_commits(hunt)).map(|trial| (trial, None)));
@@ -141,7 +141,7 @@ impl Assessment {
     }
 
     /// Returns the failing runs of the original design, and those that corrupted the data while measuring an outage.
-    pub(super) fn failures_to_repeat(&self, original: Option<&Assessment>) -> Vec<Trial> {
+    pub(super) fn failures_to_repeat(&self, original: Option<&Assessment>) -> Vec<HuntTrial> {
         let failed = original.into_iter().flat_map(Assessment::failures);
         let failed = failed.map(|failure| failure.scenario.run_config(failure.row, failure.example.seed));
         let forms = self.failovers.iter().filter(|form| form.result.row == self.design.row());
@@ -215,7 +215,8 @@ impl Assessment {
             return Some(());
         }
         // A long job can outlast a lease by itself, and that is not the doing of the fault.
-        let control = self.prepared.observe(&Trial { faults: Vec::new(), ..trial.clone() }, options.stop)?;
+        let control =
+            self.prepared.observe(&HuntTrial { faults: Vec::new(), ..trial.clone() }, options.stop)?;
         if test.is_some() && self.worst_anomaly(&control).is_some() {
             return Some(());
         }

@@ -12,7 +12,7 @@ use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 use super::aimed::{before_write, write_of};
 use crate::batch::hunt::Hunt;
-use crate::batch::hunt::trial::{Knob, Trial};
+use crate::batch::hunt::trial::{HuntTrial, Knob};
 use crate::definition::fault::PAUSE;
 use crate::syntax::quantity::{MS, SECOND};
 
@@ -25,7 +25,7 @@ const STEP_NS: i64 = 300 * MS;
 pub(super) const TAKEOVER_NS: i64 = 120 * SECOND;
 
 /// Returns variants of a trial in which a stale write lands between the next holder's read and its write.
-pub(super) fn overlaps(hunt: &Hunt, base: &Trial, restarts_ledger: bool) -> Vec<Trial> {
+pub(super) fn overlaps(hunt: &Hunt, base: &HuntTrial, restarts_ledger: bool) -> Vec<HuntTrial> {
     let mut trials = Vec::new();
     for write in STALE_WRITES {
         let base = hunt.with_jobs(base.clone(), base[Knob::Jobs].high.max(write / 2 + 1));
@@ -34,11 +34,16 @@ pub(super) fn overlaps(hunt: &Hunt, base: &Trial, restarts_ledger: bool) -> Vec<
             continue;
         }
         // A fault may have been aimed at the release, which a paused holder does not reach.
-        let calm = Trial { faults: Vec::new(), ..base.clone() };
+        let calm = HuntTrial { faults: Vec::new(), ..base.clone() };
         if let Some(ns) = write_sent_ns(hunt, &calm, write) {
             let faults =
                 base.faults.iter().map(|fault| Fault { when: Trigger::Time { ns }, ..fault.clone() });
-            trials.extend(overlap(hunt, &Trial { faults: faults.collect(), ..calm }, write, restarts_ledger));
+            trials.extend(overlap(
+                hunt,
+                &HuntTrial { faults: faults.collect(), ..calm },
+                write,
+                restarts_ledger,
+            ));
         }
     }
     trials
@@ -48,12 +53,13 @@ pub(super) fn overlaps(hunt: &Hunt, base: &Trial, restarts_ledger: bool) -> Vec<
 ///
 /// With `restarts_ledger`, the ledger also restarts between the next holder's read and the stale write, so that a fence
 /// in memory forgets its highest token.
-pub(super) fn overlap(hunt: &Hunt, base: &Trial, write: i64, restarts_ledger: bool) -> Option<Trial> {
+pub(super) fn overlap(hunt: &Hunt, base: &HuntTrial, write: i64, restarts_ledger: bool) -> Option<HuntTrial> {
     let pause =
         |write, ns| Fault { what: PAUSE, target: holder(), when: before_write(write), lasts_ns: Some(ns) };
-    let with =
-        |faults: &[Fault]| hunt.if_valid(Trial { faults: [&base.faults, faults].concat(), ..base.clone() });
-    let sent_ns = |trial: &Trial| write_sent_ns(hunt, trial, write);
+    let with = |faults: &[Fault]| {
+        hunt.if_valid(HuntTrial { faults: [&base.faults, faults].concat(), ..base.clone() })
+    };
+    let sent_ns = |trial: &HuntTrial| write_sent_ns(hunt, trial, write);
     // While the first holder is paused, the next one's write takes its place in the count.
     let longest_fault_ns = base.faults.iter().filter_map(|fault| fault.lasts_ns).max().unwrap_or(0);
     let endless = pause(write, longest_fault_ns + 4 * base[Knob::Lease].high + TAKEOVER_NS);
@@ -68,14 +74,14 @@ pub(super) fn overlap(hunt: &Hunt, base: &Trial, write: i64, restarts_ledger: bo
 }
 
 /// Runs a trial, and returns the time at which its `write`-th write is sent.
-pub(super) fn write_sent_ns(hunt: &Hunt, trial: &Trial, write: i64) -> Option<i64> {
+pub(super) fn write_sent_ns(hunt: &Hunt, trial: &HuntTrial, write: i64) -> Option<i64> {
     let entries = run_compact(&hunt.config(trial)).entries;
     let mut writes = entries.iter().filter(|entry| write_of(entry).is_some());
     writes.nth(write as usize - 1).map(|entry| entry.time_ns as i64)
 }
 
 /// Returns a trial in which the request that commits a write outlasts its timeout, and so does that of the retry.
-pub(super) fn late_commits(hunt: &Hunt) -> Option<Trial> {
+pub(super) fn late_commits(hunt: &Hunt) -> Option<HuntTrial> {
     let calm = hunt.lone_client(0);
     let config = Some(hunt.config(&calm)).filter(|config| config.retry_writes != RetryPolicy::Never)?;
     let (output, messages) = run_listing_messages(&config);
@@ -93,7 +99,7 @@ pub(super) fn late_commits(hunt: &Hunt) -> Option<Trial> {
         },
         lasts_ns: Some(calm[Knob::Timeout].high * 3 / 2),
     };
-    hunt.if_valid(Trial { faults: vec![hold(1), hold(2)], ..calm.clone() })
+    hunt.if_valid(HuntTrial { faults: vec![hold(1), hold(2)], ..calm.clone() })
 }
 
 fn holder() -> Target {

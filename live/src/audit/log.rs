@@ -1,6 +1,6 @@
 //! The record of one experiment: calls of the adapters, faults, and the tap's traffic.
 //!
-//! A `Trial` writes the log while its script runs. `profile` learns from it, `invariants` judges it, and
+//! An `AuditTrial` writes the log while its script runs. `profile` learns from it, `invariants` judges it, and
 //! `evidence` quotes it. A *call* is an operation of the adapter, such as `acquire`. A *request* is a message
 //! that the library sends to a server, such as `SET NX`, and an *exchange* is the requests that the proxy
 //! forwards in one piece.

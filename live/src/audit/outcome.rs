@@ -1,6 +1,6 @@
 //! Runs one experiment, and decides how far its results can be trusted.
 //!
-//! A worker of `session` passes in a new [`Trial`]. Its script runs, `invariants` judges the log, and the
+//! A worker of `session` passes in a new [`AuditTrial`]. Its script runs, `invariants` judges the log, and the
 //! outcome goes to the queue. Meanwhile, the machine's *lag* is measured: the longest delay of a timer or
 //! request. If B has missed a limit of 250 ms while a timer was 300 ms late, the machine may be to blame, so
 //! the check is inconclusive instead of failed.
@@ -17,7 +17,7 @@ use super::finding::{Inconclusive, Observations, span};
 use super::log::{A, B, Log, Mark, Phase, name};
 use super::profile::{has_second_attempt, trace};
 use super::timing::LAG_TOLERANCE;
-use super::trial::{Abort, HANG_TIMEOUT, Trial};
+use super::trial::{Abort, AuditTrial, HANG_TIMEOUT};
 use super::{invariants, script};
 use crate::adapter::Ready;
 use crate::error::Error;
@@ -42,7 +42,7 @@ impl ExperimentOutcome {
     ///
     /// # Errors
     /// Fails if a server fails, if the client does not work without a fault, or if the trial is cancelled.
-    pub(super) fn of(experiment: &Experiment, mut trial: Trial<'_>) -> Result<Self, Error> {
+    pub(super) fn of(experiment: &Experiment, mut trial: AuditTrial<'_>) -> Result<Self, Error> {
         trial.begin_evidence();
         let (result, timer_lag) = with_lag(|| script::run(&mut trial, experiment));
         let has_crashed = matches!(result, Err(Abort::Crashed(_)));
@@ -119,7 +119,7 @@ impl ExperimentOutcome {
 fn judge_abort(
     abort: Abort,
     experiment: &Experiment,
-    trial: &mut Trial<'_>,
+    trial: &mut AuditTrial<'_>,
 ) -> Result<Option<String>, Error> {
     match abort {
         Abort::Interrupted => Err(Error::Interrupted),

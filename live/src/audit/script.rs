@@ -1,6 +1,6 @@
 //! The steps of each experiment.
 //!
-//! `outcome` calls [`run`] with a new [`Trial`]. A script makes calls, injects the fault, and brings the
+//! `outcome` calls [`run`] with a new [`AuditTrial`]. A script makes calls, injects the fault, and brings the
 //! clients into the state that the experiment is about. For a delayed release, `faults::outage` does this:
 //!
 //! ```text
@@ -36,7 +36,7 @@ use super::experiment::Experiment;
 use super::finding::{Finding, span};
 use super::log::{A, B, Mark, Phase};
 use super::timing::PAST_RENEWAL;
-use super::trial::{Abort, Step, Trial};
+use super::trial::{Abort, AuditTrial, Step};
 use crate::process::lock;
 use handover::hand_over;
 pub(super) use succession::STALE_WAITER_WINDOW;
@@ -47,7 +47,7 @@ const REDLOCK_SERVERS: usize = 5;
 /// so the clock must have moved on by whole seconds.
 const IDLE_TIME: Duration = Duration::from_secs(2);
 
-pub(super) fn run(trial: &mut Trial<'_>, experiment: &Experiment) -> Step {
+pub(super) fn run(trial: &mut AuditTrial<'_>, experiment: &Experiment) -> Step {
     match experiment {
         // The first experiment is always `Cycle`, because only its `setup` shows that the adapter is an
         // election's.
@@ -78,7 +78,7 @@ pub(super) fn run(trial: &mut Trial<'_>, experiment: &Experiment) -> Step {
 }
 
 /// Passes the lock from A to B and back, without a fault. The profile's first targets come from this log.
-fn cycle(trial: &mut Trial<'_>) -> Step {
+fn cycle(trial: &mut AuditTrial<'_>) -> Step {
     trial.must_acquire(A)?;
     if trial.ready.can_check && !trial.check(A)? {
         return Err(Abort::NoGrant("`check` failed right after a grant".to_owned()));
@@ -95,7 +95,7 @@ fn cycle(trial: &mut Trial<'_>) -> Step {
 /// Requires that B get a lock of another name while A holds its own. Experiments run at once, and those on
 /// the adapter's own service differ only in the lock's name, so an adapter that ignores the name cannot be
 /// audited.
-fn probe_other_name(trial: &mut Trial<'_>) -> Step {
+fn probe_other_name(trial: &mut AuditTrial<'_>) -> Step {
     let (held, calls) = (Instant::now(), lock(&trial.log).calls.len());
     trial.connect(B, "-other")?;
     if !trial.acquire_within(B, Duration::ZERO)? || !trial.profile.is_valid(held, Instant::now()) {
@@ -109,7 +109,7 @@ fn probe_other_name(trial: &mut Trial<'_>) -> Step {
 
 /// Grants the lock before and after every key with an expiry is gone. A counter of tokens that expires then
 /// starts again, and fails `token-order`.
-fn idle(trial: &mut Trial<'_>) -> Step {
+fn idle(trial: &mut AuditTrial<'_>) -> Step {
     trial.must_acquire(A)?;
     trial.release_if_held(A)?;
     trial.sleep(IDLE_TIME)?;
@@ -119,7 +119,7 @@ fn idle(trial: &mut Trial<'_>) -> Step {
 }
 
 /// Empties Redis's script cache before an acquire, a renewal and a release. Each must survive `NOSCRIPT`.
-fn flush_scripts(trial: &mut Trial<'_>) -> Step {
+fn flush_scripts(trial: &mut AuditTrial<'_>) -> Step {
     let (check, profile) = (Check::ScriptFlush, trial.profile);
     // The client must have loaded each of its scripts.
     trial.must_acquire(A)?;
@@ -139,7 +139,7 @@ fn flush_scripts(trial: &mut Trial<'_>) -> Step {
 }
 
 /// Kills `count` of Redlock's servers. A must acquire the lock if a majority is left, and must not otherwise.
-fn servers_down(trial: &mut Trial<'_>, count: usize) -> Step {
+fn servers_down(trial: &mut AuditTrial<'_>, count: usize) -> Step {
     trial.mark(Mark::KillServers(count));
     trial
         .cluster

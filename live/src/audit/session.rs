@@ -19,7 +19,7 @@ use super::outcome::ExperimentOutcome;
 use super::profile::Profile;
 use super::queue::{Purpose, Queue};
 use super::timing::Ratio;
-use super::trial::Trial;
+use super::trial::AuditTrial;
 use crate::error::Error;
 use crate::process::lock;
 use crate::subject::Subject;
@@ -175,7 +175,8 @@ impl Session<'_> {
                 pool.discard(A);
                 pool.discard(B);
             }
-            let trial = Trial::start(self.subject, &self.profile, pool, job.experiment.clients(), cancelled);
+            let trial =
+                AuditTrial::start(self.subject, &self.profile, pool, job.experiment.clients(), cancelled);
             lock(&self.queue).set_up(&job);
             let outcome =
                 trial.map_err(Error::from).and_then(|trial| ExperimentOutcome::of(&job.experiment, trial));

@@ -1,6 +1,6 @@
 //! The servers and the clients of one experiment, and the steps that scripts are made of.
 //!
-//! `session` starts a [`Trial`], and a script drives it: it makes calls, injects faults and waits. Each call
+//! `session` starts an [`AuditTrial`], and a script drives it: it makes calls, injects faults and waits. Each call
 //! runs on its own thread, so a script can `begin` A's release, let B acquire the lock meanwhile, and then
 //! `finish` A's call. The calls and faults go into the [`Log`], which `invariants` judges afterwards.
 
@@ -61,7 +61,7 @@ impl From<process::Error> for Abort {
 pub(super) type Step<T = ()> = Result<T, Abort>;
 
 /// One run of an experiment.
-pub(super) struct Trial<'a> {
+pub(super) struct AuditTrial<'a> {
     pub(super) profile: &'a Profile,
     /// `None`, like `tap`, if the adapter brings its own service. Faults of links and servers then do
     /// nothing.
@@ -78,7 +78,7 @@ pub(super) struct Trial<'a> {
     pending: BTreeMap<Caller, Receiver<process::Result<()>>>,
 }
 
-impl<'a> Trial<'a> {
+impl<'a> AuditTrial<'a> {
     /// Starts new servers, so that no experiment sees another's keys, scripts or connections.
     pub(super) fn start(
         subject: &'a Subject,
@@ -438,7 +438,7 @@ impl<'a> Trial<'a> {
     }
 }
 
-impl Drop for Trial<'_> {
+impl Drop for AuditTrial<'_> {
     /// Kills the adapters that the next experiment cannot reuse, because they still owe a response or may be
     /// paused. Those beyond A and B go too, since most experiments do not set them up.
     fn drop(&mut self) {

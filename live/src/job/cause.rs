@@ -18,7 +18,7 @@ use fencepost_scenarios::internal::job::{Anomaly, Condition, Difference, Finding
 use super::comparison::crash::crash_of;
 use super::comparison::judge;
 use super::comparison::profile::Profile;
-use super::comparison::verdict::Verdict;
+use super::comparison::verdict::TrialVerdict;
 use super::execution::testbed::Testbed;
 use super::explanation::cycle::{Basis, History};
 use super::explanation::source::{Locations, locations_of, neighbours};
@@ -193,9 +193,11 @@ impl Inquiry<'_, '_> {
             self.finding.differences.iter().any(is_same)
         };
         Ok(match verdict {
-            Verdict::Serializable(_) => true,
-            Verdict::CheckFailed(_) => false,
-            Verdict::Violation(found) | Verdict::Inconclusive(_, found) => !found.iter().any(is_reported),
+            TrialVerdict::Serializable(_) => true,
+            TrialVerdict::CheckFailed(_) => false,
+            TrialVerdict::Violation(found) | TrialVerdict::Inconclusive(_, found) => {
+                !found.iter().any(is_reported)
+            }
         })
     }
 }

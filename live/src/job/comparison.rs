@@ -61,7 +61,7 @@ use fencepost_scenarios::internal::job::{Condition, Job, Schedule};
 use self::overwrite::masked_overwrite;
 use self::participation::{Participation, TrialInstance};
 use self::profile::Profile;
-use self::verdict::{Ambiguity, Caveat, Classifier, Comparison, Verdict};
+use self::verdict::{Ambiguity, Caveat, Classifier, Comparison, TrialVerdict};
 use super::record::exchange::commits;
 use super::record::serial::{ClockAdvance, Order, SerialRuns};
 use super::record::{A, B, Fault, Program, Record, Trial};
@@ -153,13 +153,13 @@ pub(crate) fn judge(
     serial_runs: &SerialRuns,
     schedule: Schedule,
     trial: &Trial,
-) -> Result<Verdict, Box<Order>> {
+) -> Result<TrialVerdict, Box<Order>> {
     let Trial { record, notes } = trial;
     // Equal data proves nothing about a number that is masked.
     let verdict =
         match (compare(job, profile, serial_runs, schedule, trial)?, masked_overwrite(record, profile)) {
-            (Verdict::Serializable(_), Some(name)) => {
-                Verdict::Inconclusive(Ambiguity::MaskedOverwrite(name), Vec::new())
+            (TrialVerdict::Serializable(_), Some(name)) => {
+                TrialVerdict::Inconclusive(Ambiguity::MaskedOverwrite(name), Vec::new())
             }
             (verdict, _) => verdict,
         };
@@ -167,9 +167,9 @@ pub(crate) fn judge(
         // Checks that hold settle an inconclusive result, but never excuse a violation.
         let is_decided = matches!(
             &verdict,
-            Verdict::Inconclusive(ambiguity, differences) if ambiguity.can_be_checked(differences)
+            TrialVerdict::Inconclusive(ambiguity, differences) if ambiguity.can_be_checked(differences)
         ) && !job.checks.is_empty();
-        return Ok(if is_decided { Verdict::Serializable(Some(Caveat::Checked)) } else { verdict });
+        return Ok(if is_decided { TrialVerdict::Serializable(Some(Caveat::Checked)) } else { verdict });
     }
     if schedule.condition == Condition::Session && is_like_kill(record, profile) {
         return Ok(verdict);
@@ -186,12 +186,12 @@ pub(crate) fn judge(
     let order = Order { programs, clock_advance, recovery: notes.recovery.clone(), next_run: notes.next_run };
     let check_holds_serially = serial_runs.get(&order).ok_or(order)?.state.failed_check.is_none();
     Ok(match (verdict, check_holds_serially) {
-        (Verdict::Violation(differences) | Verdict::Inconclusive(_, differences), true) => {
-            Verdict::CheckFailed(differences)
+        (TrialVerdict::Violation(differences) | TrialVerdict::Inconclusive(_, differences), true) => {
+            TrialVerdict::CheckFailed(differences)
         }
-        (_, true) => Verdict::CheckFailed(Vec::new()),
-        (broken @ Verdict::Violation(_), false) => broken,
-        (_, false) => Verdict::Inconclusive(Ambiguity::UnfitCheck, Vec::new()),
+        (_, true) => TrialVerdict::CheckFailed(Vec::new()),
+        (broken @ TrialVerdict::Violation(_), false) => broken,
+        (_, false) => TrialVerdict::Inconclusive(Ambiguity::UnfitCheck, Vec::new()),
     })
 }
 
@@ -202,7 +202,7 @@ fn compare(
     serial_runs: &SerialRuns,
     schedule: Schedule,
     trial: &Trial,
-) -> Result<Verdict, Box<Order>> {
+) -> Result<TrialVerdict, Box<Order>> {
     // In a race of later runs, B's program has run once before the trial.
     let earlier: Vec<Program> =
         schedule.is_later_run.then_some(trial.record.instances[B].program).into_iter().collect();
@@ -252,9 +252,9 @@ fn compare(
     // `SkippedWork` is about an instance that reported success. A has failed here, so its end does not
     // account for that.
     let is_left_to_kill = schedule.condition == Condition::Session
-        && !matches!(verdict, Verdict::Inconclusive(Ambiguity::SkippedWork, _))
+        && !matches!(verdict, TrialVerdict::Inconclusive(Ambiguity::SkippedWork, _))
         && is_like_kill(&trial.record, profile);
-    Ok(if is_left_to_kill { Verdict::Serializable(None) } else { verdict })
+    Ok(if is_left_to_kill { TrialVerdict::Serializable(None) } else { verdict })
 }
 
 #[cfg(test)]

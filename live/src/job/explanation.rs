@@ -49,14 +49,14 @@ use self::cycle::description::Highlights;
 use self::cycle::{Basis, History, Race};
 use self::mistake::{early_invalidation, find_mistake, ineffective_lock};
 use self::source::Locations;
-use self::tally::Outcome;
+use self::tally::ScheduleOutcome;
 use self::timeline::timeline_of;
 use self::wording::{explain_ambiguity, flags_for};
 use super::comparison::crash::Crash;
 use super::comparison::hold::Hold;
 use super::comparison::participation::{write_attempts, writes};
 use super::comparison::profile::Profile;
-use super::comparison::verdict::{Ambiguity, Verdict};
+use super::comparison::verdict::{Ambiguity, TrialVerdict};
 use super::record::exchange::{Exchange, transaction_start};
 use super::record::state::{Place, Row};
 use super::record::{A, B, Fault, Participant, Record, Trial};
@@ -75,17 +75,17 @@ pub(crate) struct Evidence {
 /// Returns the outcome of a trial, given its verdict. A failure has a full finding, and an inconclusive
 /// result has the reason and an uncertain finding.
 pub(crate) fn outcome_of(
-    verdict: Verdict,
+    verdict: TrialVerdict,
     trial: Trial,
     profile: &Profile,
     experiment: &Experiment,
-) -> Outcome {
+) -> ScheduleOutcome {
     let schedule = experiment.schedule;
     let Trial { record, notes } = &trial;
     let finding = |differences: Vec<Difference>| {
         finding_of(record, profile, experiment, &differences, &Evidence::default())
     };
-    let failed = |finding: Finding| Outcome::Failed(Box::new(finding));
+    let failed = |finding: Finding| ScheduleOutcome::Failed(Box::new(finding));
     match verdict {
         // An instance that never gets the lock is a failure even if the data is right, so this comes first.
         _ if notes.is_stuck => {
@@ -93,14 +93,14 @@ pub(crate) fn outcome_of(
             let message = if experiment.has_waiter { cause } else { "" }.to_owned();
             failed(Finding { harm: Harm::Stuck, message, ..finding(Vec::new()) })
         }
-        Verdict::Serializable(caveat) => Outcome::Passed(Box::new(trial), caveat),
+        TrialVerdict::Serializable(caveat) => ScheduleOutcome::Passed(Box::new(trial), caveat),
         // The schedule has no expiry, so it is not to blame for damage that an accidental one may have
         // caused.
-        _ if notes.has_overrun => Outcome::Inconclusive(
+        _ if notes.has_overrun => ScheduleOutcome::Inconclusive(
             "The data was wrong, but the run took so long that the lease may have expired.".to_owned(),
             None,
         ),
-        Verdict::Violation(differences) => failed(match stuck_lock(record, profile, schedule) {
+        TrialVerdict::Violation(differences) => failed(match stuck_lock(record, profile, schedule) {
             // The missing work is only the consequence.
             Some(name) => {
                 let message = format!(
@@ -110,11 +110,11 @@ pub(crate) fn outcome_of(
             }
             None => finding(differences),
         }),
-        Verdict::CheckFailed(differences) => {
+        TrialVerdict::CheckFailed(differences) => {
             let message = record.state.failed_check.clone().unwrap_or_default();
             failed(Finding { harm: Harm::FailedCheck, message, ..finding(differences) })
         }
-        Verdict::Inconclusive(ambiguity, differences) => {
+        TrialVerdict::Inconclusive(ambiguity, differences) => {
             let mut reason = explain_ambiguity(&ambiguity, &differences);
             if let Some(place) = place_in_doubt(&ambiguity, record, profile, &differences) {
                 let flag = flags_for(Setting::Ignore, [place].into_iter());
@@ -128,7 +128,7 @@ pub(crate) fn outcome_of(
             let mistake = finding.mistake.clone().filter(|mistake| {
                 *mistake == Mistake::IgnoredRowCount && ambiguity == Ambiguity::SkippedWork
             });
-            Outcome::Inconclusive(reason, Some(Box::new(as_uncertain(finding, mistake))))
+            ScheduleOutcome::Inconclusive(reason, Some(Box::new(as_uncertain(finding, mistake))))
         }
     }
 }

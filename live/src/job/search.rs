@@ -56,7 +56,7 @@ use super::comparison::footprint::Footprint;
 use super::comparison::overwrite::encoded_overwrite;
 use super::comparison::profile::Profile;
 use super::explanation::coverage::describe_coverage;
-use super::explanation::tally::{Outcome, Tally};
+use super::explanation::tally::{ScheduleOutcome, Tally};
 use super::explanation::untested::{TimeSkip, without_trials};
 use super::record::serial::SerialRuns;
 use super::record::state::Place;
@@ -365,14 +365,19 @@ impl Search<'_> {
         self.runner.expect(&self.profile, forecast);
         let mut outcomes = self.run_schedule(schedule)?;
         // A slow moment on the machine must not make the result inconclusive.
-        if matches!(outcomes.last(), Some(Outcome::Inconclusive(_, None) | Outcome::Unreached)) {
+        if matches!(
+            outcomes.last(),
+            Some(ScheduleOutcome::Inconclusive(_, None) | ScheduleOutcome::Unreached)
+        ) {
             self.runner.expect(&self.profile, Vec::new());
             outcomes = self.run_schedule(schedule)?;
         }
 
         // The footprint of a trial lacks any second run of B.
-        let footprint = |outcome: &Outcome| match outcome {
-            Outcome::Passed(trial, _) if trial.record.instances.len() == 2 => Some(Footprint::of(trial)),
+        let footprint = |outcome: &ScheduleOutcome| match outcome {
+            ScheduleOutcome::Passed(trial, _) if trial.record.instances.len() == 2 => {
+                Some(Footprint::of(trial))
+            }
             _ => None,
         };
         if schedule.condition == Condition::Expiry
@@ -390,7 +395,7 @@ impl Search<'_> {
             tally.add_moot_stop();
         }
         for outcome in outcomes {
-            if let (Outcome::Passed(trial, _), Condition::Order) = (&outcome, schedule.condition) {
+            if let (ScheduleOutcome::Passed(trial, _), Condition::Order) = (&outcome, schedule.condition) {
                 self.learn_from(trial, schedule);
             }
             tally.add(outcome, is_essential);
@@ -399,12 +404,14 @@ impl Search<'_> {
     }
 
     /// Returns the outcome of each experiment of a schedule, up to the first failure.
-    fn run_schedule(&mut self, schedule: Schedule) -> Result<Vec<Outcome>, Error> {
+    fn run_schedule(&mut self, schedule: Schedule) -> Result<Vec<ScheduleOutcome>, Error> {
         let mut decide_all = || {
-            let Some(experiments) = self.experiments(schedule)? else { return Ok(vec![Outcome::Unreached]) };
+            let Some(experiments) = self.experiments(schedule)? else {
+                return Ok(vec![ScheduleOutcome::Unreached]);
+            };
             let mut outcomes = Vec::new();
             for experiment in experiments {
-                if !matches!(outcomes.last(), Some(Outcome::Failed(_))) {
+                if !matches!(outcomes.last(), Some(ScheduleOutcome::Failed(_))) {
                     let outcome = self.decide(&experiment)?;
                     outcomes.push(self.revise_after_drain(&experiment, outcome)?);
                 }
@@ -413,7 +420,7 @@ impl Search<'_> {
         };
         decide_all().or_else(|abort| match abort {
             Abort::Fatal(error) => Err(error),
-            Abort::Limit(problem, _) => Ok(vec![Outcome::Inconclusive(
+            Abort::Limit(problem, _) => Ok(vec![ScheduleOutcome::Inconclusive(
                 format!(
                     "In the schedule {}, an instance {problem}. If it is slow, raise --timeout.",
                     self.profile.numbered(schedule)

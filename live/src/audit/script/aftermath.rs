@@ -11,7 +11,7 @@ use fencepost_scenarios::audit::Check;
 use crate::audit::finding::span;
 use crate::audit::log::{A, B, Caller, Log};
 use crate::audit::timing::{ASSUMED_RENEWAL_PERIOD, PAST_RENEWAL, Ratio};
-use crate::audit::trial::{Abort, Step, Trial};
+use crate::audit::trial::{Abort, AuditTrial, Step};
 use crate::tap::{Effect, RecordChange};
 use crate::testbed::POLL;
 
@@ -29,7 +29,7 @@ const LATE_RENEWAL_WAIT: Ratio = Ratio::new(1, 2);
 
 /// Lets A go on after B has acquired the lock: it renews, checks, releases, and tries to acquire the lock
 /// again.
-pub(super) fn after_takeover(trial: &mut Trial<'_>) -> Step {
+pub(super) fn after_takeover(trial: &mut AuditTrial<'_>) -> Step {
     let (profile, started) = (trial.profile, Instant::now());
     let log = trial.current_log();
     let taken = log.tenures().into_iter().rfind(|tenure| tenure.client == B).map(|tenure| tenure.granted);
@@ -68,7 +68,7 @@ pub(super) fn after_takeover(trial: &mut Trial<'_>) -> Step {
 }
 
 /// Lets both clients release the lock, and then each acquire it. Returns `true` if A holds it in the end.
-pub(super) fn recover(trial: &mut Trial<'_>, check: Check) -> Step<bool> {
+pub(super) fn recover(trial: &mut AuditTrial<'_>, check: Check) -> Step<bool> {
     trial.release_if_held(B)?;
     trial.release_if_held(A)?;
     // B goes first, because A may take its own abandoned lock for a grant.
@@ -89,7 +89,7 @@ pub(super) fn recover(trial: &mut Trial<'_>, check: Check) -> Step<bool> {
 ///
 /// Otherwise, the last change of the remaining lock decides the failed check: `renewal-stops` if A has just
 /// renewed it, `expiry` if it is A's for another reason, and `check` if no cause is apparent.
-pub(super) fn lock_is_freed(trial: &mut Trial<'_>, check: Check) -> Step<bool> {
+pub(super) fn lock_is_freed(trial: &mut AuditTrial<'_>, check: Check) -> Step<bool> {
     let started = Instant::now();
     if trial.acquire_within(B, trial.profile.acquire_timeout())? {
         trial.pass(Check::Expiry);
@@ -127,7 +127,7 @@ pub(super) fn lock_is_freed(trial: &mut Trial<'_>, check: Check) -> Step<bool> {
 }
 
 /// Requires that A obtain a free lock, and returns `true` if it does.
-pub(super) fn locks_again(trial: &mut Trial<'_>, check: Check) -> Step<bool> {
+pub(super) fn locks_again(trial: &mut AuditTrial<'_>, check: Check) -> Step<bool> {
     let started = Instant::now();
     if trial.acquire_within(A, trial.profile.acquire_timeout())? {
         trial.pass(check);
@@ -148,7 +148,7 @@ pub(super) fn locks_again(trial: &mut Trial<'_>, check: Check) -> Step<bool> {
 
 /// Requires that A, which holds the lock, keep it beyond its lease if it did so without a fault. Returns
 /// `false` if B has taken the lock.
-pub(super) fn keeps_renewing(trial: &mut Trial<'_>, check: Check) -> Step<bool> {
+pub(super) fn keeps_renewing(trial: &mut AuditTrial<'_>, check: Check) -> Step<bool> {
     if !trial.profile.renews {
         return Ok(true);
     }
@@ -168,7 +168,7 @@ pub(super) fn keeps_renewing(trial: &mut Trial<'_>, check: Check) -> Step<bool> 
 }
 
 /// Returns the latest change of a lock that is still on a server.
-fn remaining_lock<'a>(trial: &Trial<'_>, log: &'a Log) -> Option<&'a RecordChange> {
+fn remaining_lock<'a>(trial: &AuditTrial<'_>, log: &'a Log) -> Option<&'a RecordChange> {
     let changes = &log.traffic.changes;
     let is_last = |(index, change): &(usize, &RecordChange)| {
         changes[index + 1..].iter().all(|later| (later.node, &later.name) != (change.node, &change.name))
@@ -180,6 +180,6 @@ fn remaining_lock<'a>(trial: &Trial<'_>, log: &'a Log) -> Option<&'a RecordChang
 }
 
 /// Returns the error of the caller's last call as ` (message)` for the end of a sentence, or an empty string.
-pub(super) fn last_error(trial: &Trial<'_>, caller: impl Into<Caller> + Copy) -> String {
+pub(super) fn last_error(trial: &AuditTrial<'_>, caller: impl Into<Caller> + Copy) -> String {
     trial.last_error(caller).map(|error| format!(" ({error})")).unwrap_or_default()
 }

@@ -28,7 +28,7 @@ use crate::audit::finding::{Finding, span};
 use crate::audit::log::{A, B, C, LeaderEvent, Mark, Phase, name};
 use crate::audit::profile::Target;
 use crate::audit::timing::Ratio;
-use crate::audit::trial::{Abort, HANG_TIMEOUT, SCRIPT_POLL, Step, Trial};
+use crate::audit::trial::{Abort, AuditTrial, HANG_TIMEOUT, SCRIPT_POLL, Step};
 use crate::process::lock;
 use crate::tap::{Exchange, Interference};
 use terms::{Overlap, overlaps, terms};
@@ -77,7 +77,7 @@ const SETTLING_TIME: Ratio = Ratio::new(3, 2);
 const CAMPAIGN_ATTEMPTS: usize = 2;
 
 /// Runs one experiment, and judges its overlaps even if it ends early.
-pub(super) fn run(trial: &mut Trial<'_>, role: Role, fault: &ElectionFault) -> Step {
+pub(super) fn run(trial: &mut AuditTrial<'_>, role: Role, fault: &ElectionFault) -> Step {
     let mut election = Election { lease: trial.profile.lease(), trial, grace_until: None };
     let result = election.conduct(role, fault);
     election.judge_overlaps(matches!(
@@ -101,7 +101,7 @@ pub(super) fn run(trial: &mut Trial<'_>, role: Role, fault: &ElectionFault) -> S
 
 /// A trial whose clients are candidates.
 struct Election<'a, 'b> {
-    trial: &'a mut Trial<'b>,
+    trial: &'a mut AuditTrial<'b>,
     lease: Duration,
     /// The end of the grace period, or `None` if the fault has none. An overlap that begins by then is
     /// allowed.

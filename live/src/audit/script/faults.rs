@@ -16,7 +16,7 @@ use crate::audit::finding::span;
 use crate::audit::log::{A, B, Mark, Phase};
 use crate::audit::profile::Target;
 use crate::audit::timing::{PAST_EXPIRY, PAST_RENEWAL, Ratio, SHORT_ACQUIRE, VISIBLE_EXTENSION};
-use crate::audit::trial::{Abort, Step, Trial};
+use crate::audit::trial::{Abort, AuditTrial, Step};
 use crate::process::lock;
 use crate::tap::{Effect, Exchange, Interference, Traffic};
 use crate::testbed::POLL;
@@ -38,7 +38,7 @@ const LOCAL_CHECK_WAIT: Ratio = Ratio::new(1, 6);
 
 /// Kills A while it holds the lock, or once the server has run `target`. B must then get the lock. A client
 /// that sends `SETNX` and then `EXPIRE` fails if it is killed between them.
-pub(super) fn kill(trial: &mut Trial<'_>, target: Option<&Target>) -> Step {
+pub(super) fn kill(trial: &mut AuditTrial<'_>, target: Option<&Target>) -> Step {
     match target {
         Some(target) => reach(trial, target, Interference::HoldResponse)?,
         None => trial.must_acquire(A)?,
@@ -50,7 +50,7 @@ pub(super) fn kill(trial: &mut Trial<'_>, target: Option<&Target>) -> Step {
 }
 
 /// Closes A's connection before a request or its response, and requires that both clients recover.
-pub(super) fn lose(trial: &mut Trial<'_>, target: &Target, fault: Interference) -> Step {
+pub(super) fn lose(trial: &mut AuditTrial<'_>, target: &Target, fault: Interference) -> Step {
     reach(trial, target, fault)?;
     let lost = Instant::now();
     trial.finish(A)?;
@@ -75,7 +75,7 @@ pub(super) fn lose(trial: &mut Trial<'_>, target: &Target, fault: Interference) 
 
 /// Lets A try again after a grant that it has not heard of. A resent `SET NX`, for example, is refused
 /// because of A's own key, which raises `own-key`.
-fn retry_over_own_key(trial: &mut Trial<'_>, lost: Instant) -> Step {
+fn retry_over_own_key(trial: &mut AuditTrial<'_>, lost: Instant) -> Step {
     let (log, lease) = (trial.current_log(), trial.profile.lease());
     let is_faulted = |index: usize| log.traffic.exchanges[index].fault.is_some();
     let mut granted = log.traffic.changes.iter().filter(|change| change.by.is_some_and(is_faulted));
@@ -97,7 +97,7 @@ fn retry_over_own_key(trial: &mut Trial<'_>, lost: Instant) -> Step {
 
 /// Keeps A from the servers until B has taken the lock, then lets A go on, and requires that both clients
 /// recover.
-pub(super) fn outage(trial: &mut Trial<'_>, outage: &Outage, rival: Rival) -> Step {
+pub(super) fn outage(trial: &mut AuditTrial<'_>, outage: &Outage, rival: Rival) -> Step {
     let profile = trial.profile;
     begin_outage(trial, outage)?;
     // A lock without a lease does not expire, so B waits only briefly, and need not get it.
@@ -147,7 +147,7 @@ pub(super) fn outage(trial: &mut Trial<'_>, outage: &Outage, rival: Rival) -> St
 }
 
 /// Restarts the servers while the lock is free. Both clients must reconnect, and A must still renew.
-pub(super) fn idle_restart(trial: &mut Trial<'_>) -> Step {
+pub(super) fn idle_restart(trial: &mut AuditTrial<'_>) -> Step {
     // The first turn loads A's scripts. The second shows that A can lock again without a restart.
     for held in [PAST_RENEWAL.of(trial.profile.renewal_period.unwrap_or_default()), Duration::ZERO] {
         trial.must_acquire(A)?;
@@ -166,7 +166,7 @@ pub(super) fn idle_restart(trial: &mut Trial<'_>) -> Step {
 }
 
 /// Brings A to the point at which the outage begins, and injects it.
-fn begin_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
+fn begin_outage(trial: &mut AuditTrial<'_>, outage: &Outage) -> Step {
     match outage {
         Outage::Hold(target, fault) => reach(trial, target, *fault)?,
         Outage::HoldAndReset(target) | Outage::PauseBefore(target) => {
@@ -201,7 +201,7 @@ fn begin_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
 }
 
 /// Ends the outage, and returns once the server has run the requests that were held back.
-fn end_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
+fn end_outage(trial: &mut AuditTrial<'_>, outage: &Outage) -> Step {
     match outage {
         Outage::Pause => trial.resume(),
         Outage::Restart => Ok(()),
@@ -222,7 +222,7 @@ fn end_outage(trial: &mut Trial<'_>, outage: &Outage) -> Step {
 
 /// Logs `mark`, restores A's link, and waits for at most a lease until the server has run what was held back.
 /// A request that may block counts as run soon after its delivery.
-fn deliver(trial: &Trial<'_>, mark: Mark) -> Step {
+fn deliver(trial: &AuditTrial<'_>, mark: Mark) -> Step {
     let healed = Instant::now();
     trial.mark(mark);
     trial.heal();
@@ -240,7 +240,7 @@ fn deliver(trial: &Trial<'_>, mark: Mark) -> Step {
 
 /// Calls A's `check` after B has taken over. It must not succeed, because A can tell from its own clock that
 /// its lease has ended.
-fn check_beyond_deadline(trial: &mut Trial<'_>) -> Step {
+fn check_beyond_deadline(trial: &mut AuditTrial<'_>) -> Step {
     if !(trial.profile.adapter.can_check && trial.is_done_within(A, Duration::ZERO)? && trial.holds(A)) {
         return Ok(());
     }
@@ -257,7 +257,7 @@ fn check_beyond_deadline(trial: &mut Trial<'_>) -> Step {
 }
 
 /// Runs A until `fault` fires at the target. A's call may be unfinished.
-pub(super) fn reach(trial: &mut Trial<'_>, target: &Target, fault: Interference) -> Step {
+pub(super) fn reach(trial: &mut AuditTrial<'_>, target: &Target, fault: Interference) -> Step {
     arm(trial, target, fault);
     match target.phase {
         Phase::Acquire if trial.profile.has_queue() => {
@@ -278,7 +278,7 @@ pub(super) fn reach(trial: &mut Trial<'_>, target: &Target, fault: Interference)
 }
 
 /// Makes the tap inject a fault at the target, once on each server.
-pub(super) fn arm(trial: &Trial<'_>, target: &Target, fault: Interference) {
+pub(super) fn arm(trial: &AuditTrial<'_>, target: &Target, fault: Interference) {
     let (log, target, mut counts) = (Arc::clone(&trial.log), target.clone(), BTreeMap::new());
     let trigger = move |exchange: &Exchange| {
         if exchange.client != A || lock(&log).phase(exchange) != Some(target.phase) {
@@ -305,7 +305,7 @@ pub(super) fn has_fault_fired(traffic: &Traffic) -> bool {
 
 /// Waits until the armed fault has fired, and has had time to do so on every server. Aborts the script if it
 /// does not fire, or hits a request that the server did not run, as after `NOSCRIPT`.
-pub(super) fn wait_for_fault(trial: &Trial<'_>) -> Step {
+pub(super) fn wait_for_fault(trial: &AuditTrial<'_>) -> Step {
     let timeout = trial.profile.acquire_timeout();
     if !trial.wait_for(timeout, has_fault_fired)? {
         return Err(Abort::Missed(format!(

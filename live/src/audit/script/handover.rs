@@ -12,7 +12,7 @@ use super::aftermath::last_error;
 use crate::audit::finding::span;
 use crate::audit::log::name;
 use crate::audit::timing::Ratio;
-use crate::audit::trial::{Abort, Step, Trial};
+use crate::audit::trial::{Abort, AuditTrial, Step};
 use crate::tap::Effect;
 
 /// The time for a release's last requests to arrive. A Redlock client may return before it has sent them.
@@ -34,7 +34,7 @@ const GRANT_TIMEOUT: Ratio = Ratio::new(2, 1);
 /// `check` fails if that takes an expiry. If this `is_first` acquire of `to`, a library may load code and
 /// connect in it, so a long wait counts only if the released lock was seen on the server.
 pub(super) fn hand_over(
-    trial: &mut Trial<'_>,
+    trial: &mut AuditTrial<'_>,
     from: usize,
     to: usize,
     check: Check,
@@ -71,7 +71,7 @@ struct Release {
 }
 
 impl Release {
-    fn make(trial: &mut Trial<'_>, holder: usize) -> Step<Self> {
+    fn make(trial: &mut AuditTrial<'_>, holder: usize) -> Step<Self> {
         let started = Instant::now();
         let failure = (!trial.release_if_held(holder)?).then(|| last_error(trial, holder));
         trial.sleep(LAST_REQUEST_DELAY)?;
@@ -107,7 +107,7 @@ struct Wait {
 }
 
 impl Wait {
-    fn measure(trial: &mut Trial<'_>, client: usize, release: &Release) -> Step<Self> {
+    fn measure(trial: &mut AuditTrial<'_>, client: usize, release: &Release) -> Step<Self> {
         let (started, lease) = (Instant::now(), release.lease);
         let is_taken =
             trial.acquire_within(client, trial.profile.acquire_timeout().max(GRANT_TIMEOUT.of(lease)))?;

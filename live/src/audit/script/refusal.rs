@@ -11,7 +11,7 @@ use super::aftermath;
 use super::faults::FAN_OUT;
 use crate::audit::log::{A, B, Phase};
 use crate::audit::timing::Ratio;
-use crate::audit::trial::{Abort, Step, Trial};
+use crate::audit::trial::{Abort, AuditTrial, Step};
 use crate::wire::Access;
 
 /// The longest further time, in leases, for which writes are refused while A's call has not returned. A
@@ -19,7 +19,7 @@ use crate::wire::Access;
 const ERROR_WINDOW: Ratio = Ratio::new(1, 2);
 
 /// Refuses writes during A's acquire, renewal or release, and then requires that both clients recover.
-pub(super) fn run(trial: &mut Trial<'_>, phase: Phase) -> Step {
+pub(super) fn run(trial: &mut AuditTrial<'_>, phase: Phase) -> Step {
     let profile = trial.profile;
     if phase != Phase::Acquire {
         trial.must_acquire(A)?;

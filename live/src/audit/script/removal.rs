@@ -9,13 +9,13 @@ use std::time::{Duration, Instant};
 use crate::adapter::RequestOutcome;
 use crate::audit::log::{A, B};
 use crate::audit::timing::PAST_RENEWAL;
-use crate::audit::trial::{Abort, Step, Trial};
+use crate::audit::trial::{Abort, AuditTrial, Step};
 use crate::process::lock;
 use crate::tap::Traffic;
 
 /// Removes the records with this pattern. They are not needed if, without them, the lock still excludes a
 /// rival, can be released, and expires.
-pub(super) fn run(trial: &mut Trial<'_>, pattern: &str) -> Step {
+pub(super) fn run(trial: &mut AuditTrial<'_>, pattern: &str) -> Step {
     let profile = trial.profile;
     trial.must_acquire(A)?;
     let held = Instant::now();
@@ -44,13 +44,13 @@ pub(super) fn run(trial: &mut Trial<'_>, pattern: &str) -> Step {
 }
 
 /// Returns `true` if an acquire fails without an error.
-fn is_refused(trial: &mut Trial<'_>, client: usize) -> Step<bool> {
+fn is_refused(trial: &mut AuditTrial<'_>, client: usize) -> Step<bool> {
     trial.acquire_within(client, Duration::ZERO)?;
     Ok(trial.last_call(client).is_some_and(|call| matches!(call.outcome(), Some(RequestOutcome::Fail(_)))))
 }
 
 /// Removes the records whose names match. Returns `true` if there was one, and none is left.
-pub(super) fn remove(trial: &Trial<'_>, matches: impl Fn(&str) -> bool) -> bool {
+pub(super) fn remove(trial: &AuditTrial<'_>, matches: impl Fn(&str) -> bool) -> bool {
     let Some(tap) = &trial.tap else { return false };
     let matching = || {
         let records = tap

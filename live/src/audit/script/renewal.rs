@@ -16,7 +16,7 @@ use crate::audit::invariants;
 use crate::audit::log::{A, B, Log, Mark, Phase};
 use crate::audit::profile::{Profile, Target, trace};
 use crate::audit::timing::{ASSUMED_RENEWAL_PERIOD, PAST_EXPIRY, Ratio, SHORT_ACQUIRE, VISIBLE_EXTENSION};
-use crate::audit::trial::{Abort, Step, Trial};
+use crate::audit::trial::{Abort, AuditTrial, Step};
 use crate::tap::{Exchange, Interference, RecordChange};
 use crate::testbed::POLL;
 use crate::wire::{Access, Answer, Request};
@@ -36,7 +36,7 @@ const LEFTOVER_RENEWAL_WAIT: Ratio = Ratio::new(3, 2);
 const RENEWAL_TIMEOUT_MIN: Ratio = Ratio::new(1, 5);
 
 /// Lets B wait while A keeps the lock beyond its lease. B gets the lock unless A renews it.
-pub(super) fn overstay(trial: &mut Trial<'_>) -> Step {
+pub(super) fn overstay(trial: &mut AuditTrial<'_>) -> Step {
     trial.must_acquire(A)?;
     // One long call shows the library's own interval between attempts.
     let (held, window) = (Instant::now(), PAST_EXPIRY.of(trial.profile.lifetime()));
@@ -54,7 +54,7 @@ pub(super) fn overstay(trial: &mut Trial<'_>) -> Step {
 
 /// Requires that A keep the lock for two and a half leases, which a single renewal cannot achieve, and that
 /// the lock then expire after A's death.
-pub(super) fn long_hold(trial: &mut Trial<'_>) -> Step {
+pub(super) fn long_hold(trial: &mut AuditTrial<'_>) -> Step {
     trial.must_acquire(A)?;
     if aftermath::keeps_renewing(trial, Check::Renewal)? && aftermath::keeps_renewing(trial, Check::Renewal)?
     {
@@ -76,7 +76,7 @@ enum Intent {
 
 /// Decides why B has taken the lock of a running holder. That is expected of a client that does not renew,
 /// and fails `renewal` if A sends renewals or its adapter says that it does.
-fn judge_lapse(trial: &mut Trial<'_>, held: Instant) {
+fn judge_lapse(trial: &mut AuditTrial<'_>, held: Instant) {
     let (log, now) = (trial.current_log(), Instant::now());
     let intent = trace(&log, A, Phase::Renew, now)
         .into_iter()
@@ -149,14 +149,14 @@ fn intent(log: &Log, profile: &Profile, exchange: &Exchange, held: Instant) -> I
 }
 
 /// Requires that a manual extension keep the lock, without a fault.
-pub(super) fn extension(trial: &mut Trial<'_>) -> Step {
+pub(super) fn extension(trial: &mut AuditTrial<'_>) -> Step {
     trial.must_acquire(A)?;
     outlast_by_extension(trial, Instant::now())?;
     trial.release_if_held(B)?;
     trial.release_if_held(A).map(drop)
 }
 
-fn must_extend(trial: &mut Trial<'_>) -> Step {
+fn must_extend(trial: &mut AuditTrial<'_>) -> Step {
     if trial.call(A, Phase::Extend, Duration::ZERO)? {
         return Ok(());
     }
@@ -164,7 +164,7 @@ fn must_extend(trial: &mut Trial<'_>) -> Step {
 }
 
 /// Requires that one extension keep A's lock beyond the lease that began at `held`.
-pub(super) fn outlast_by_extension(trial: &mut Trial<'_>, held: Instant) -> Step {
+pub(super) fn outlast_by_extension(trial: &mut AuditTrial<'_>, held: Instant) -> Step {
     let (profile, lease) = (trial.profile, trial.profile.lease());
     trial.sleep(profile.extension_delay().saturating_sub(held.elapsed()))?;
     let extended = Instant::now();
@@ -184,7 +184,7 @@ pub(super) fn outlast_by_extension(trial: &mut Trial<'_>, held: Instant) -> Step
 }
 
 /// Lets B take the lock that A holds. That needs a pause only if A renews.
-pub(super) fn outlast_lease(trial: &mut Trial<'_>, rival: Rival) -> Step {
+pub(super) fn outlast_lease(trial: &mut AuditTrial<'_>, rival: Rival) -> Step {
     let profile = trial.profile;
     if profile.renews {
         trial.pause()?;
@@ -201,7 +201,7 @@ pub(super) fn outlast_lease(trial: &mut Trial<'_>, rival: Rival) -> Step {
 
 /// Lets A extend its lock after B has taken it. `invariants` judges whether that succeeded or changed B's
 /// lock.
-pub(super) fn late_extension(trial: &mut Trial<'_>, rival: Rival) -> Step {
+pub(super) fn late_extension(trial: &mut AuditTrial<'_>, rival: Rival) -> Step {
     trial.must_acquire(A)?;
     // A refusal proves nothing if every extension is refused.
     must_extend(trial)?;
@@ -217,7 +217,7 @@ pub(super) fn late_extension(trial: &mut Trial<'_>, rival: Rival) -> Step {
 /// renewal's failure must not stop the renewals of the new grant. The delay is short, so that neither the
 /// lease nor a usual timeout ends.
 pub(super) fn release_in_flight(
-    trial: &mut Trial<'_>,
+    trial: &mut AuditTrial<'_>,
     target: &Target,
     delay: Interference,
     acquires_again: bool,
@@ -259,7 +259,7 @@ pub(super) fn release_in_flight(
 
 /// Begins a call of A, and returns `true` if it ends. It may instead wait for the renewal, or share its
 /// connection.
-fn overtakes(trial: &mut Trial<'_>, phase: Phase) -> Step<bool> {
+fn overtakes(trial: &mut AuditTrial<'_>, phase: Phase) -> Step<bool> {
     let window = OVERTAKE_WINDOW.of(trial.profile.lease());
     trial.begin(A, phase, window)?;
     trial.is_done_within(A, window)

@@ -11,7 +11,7 @@ use super::waiters::begin_waiting;
 use crate::audit::log::{A, B, Mark, Phase};
 use crate::audit::profile::Target;
 use crate::audit::timing::Ratio;
-use crate::audit::trial::{Abort, Step, Trial};
+use crate::audit::trial::{Abort, AuditTrial, Step};
 use crate::tap::{Effect, Exchange, Interference};
 use crate::testbed::POLL;
 
@@ -29,7 +29,7 @@ const READ_INTERVAL: Duration = POLL.saturating_mul(5);
 
 /// Pauses A while it waits, or delays it at `target`. B then releases the lock and acquires it again. B holds
 /// the lock whenever A can reach the server, so A must not acquire it.
-pub(super) fn stale_waiter(trial: &mut Trial<'_>, target: Option<&Target>) -> Step {
+pub(super) fn stale_waiter(trial: &mut AuditTrial<'_>, target: Option<&Target>) -> Step {
     let profile = trial.profile;
     trial.must_acquire(B)?;
     let held = Instant::now();
@@ -74,7 +74,7 @@ pub(super) fn stale_waiter(trial: &mut Trial<'_>, target: Option<&Target>) -> St
 }
 
 /// Returns `true` if a server has a record of A that will expire, such as its place in a queue.
-fn has_expiring_record(trial: &Trial<'_>) -> bool {
+fn has_expiring_record(trial: &AuditTrial<'_>) -> bool {
     let log = trial.current_log();
     let (changes, exchanges) = (&log.traffic.changes, &log.traffic.exchanges);
     changes.iter().enumerate().any(|(index, change)| {
@@ -89,7 +89,7 @@ fn has_expiring_record(trial: &Trial<'_>) -> bool {
 
 /// Lets A and B take turns while each grant misses two servers. The servers keep their data, so tokens must
 /// still increase.
-pub(super) fn rotating_majority(trial: &mut Trial<'_>) -> Step {
+pub(super) fn rotating_majority(trial: &mut AuditTrial<'_>) -> Step {
     let profile = trial.profile;
     for (minority, client) in MINORITIES.into_iter().zip([A, B].into_iter().cycle()) {
         trial.mark(Mark::Unreachable(minority));

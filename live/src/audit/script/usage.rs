@@ -15,7 +15,7 @@ use crate::audit::experiment::{Rival, Usage};
 use crate::audit::finding::span;
 use crate::audit::log::{A, B, Caller, Mark, Phase, Scope};
 use crate::audit::timing::{PAST_EXPIRY, Ratio, SHORT_ACQUIRE};
-use crate::audit::trial::{Abort, Step, Trial};
+use crate::audit::trial::{Abort, AuditTrial, Step};
 use crate::process::lock;
 use crate::testbed::POLL;
 
@@ -27,7 +27,7 @@ const REFUSAL_PROBE: Ratio = Ratio::new(1, 10);
 /// lock instead.
 const RELEASE_PROBE: Ratio = Ratio::new(1, 4);
 
-pub(super) fn run(trial: &mut Trial<'_>, usage: Usage) -> Step {
+pub(super) fn run(trial: &mut AuditTrial<'_>, usage: Usage) -> Step {
     // A library may load code and connect in its first acquire, for which A's lease leaves no time.
     trial.must_acquire(B)?;
     trial.release_if_held(B)?;
@@ -45,7 +45,7 @@ pub(super) fn run(trial: &mut Trial<'_>, usage: Usage) -> Step {
 }
 
 /// Requires that A's second thread be refused, and that the first can still keep and release the lock.
-fn second_thread(trial: &mut Trial<'_>) -> Step {
+fn second_thread(trial: &mut AuditTrial<'_>) -> Step {
     trial.must_acquire(A)?;
     // A refused thread may still have replaced the holder's owner, or stopped its renewal.
     if keeps(trial, A.into(), SECOND_THREAD, Check::Threads)?
@@ -57,7 +57,7 @@ fn second_thread(trial: &mut Trial<'_>) -> Step {
 }
 
 /// Requires that the release of a thread whose lease has ended leave the other thread's lock alone.
-fn stale_thread(trial: &mut Trial<'_>) -> Step {
+fn stale_thread(trial: &mut AuditTrial<'_>) -> Step {
     trial.must_acquire(A)?;
     outlast_lease(trial, Rival::HasReleased)?;
     // A local mutex may keep the second thread out until the first has released.
@@ -77,7 +77,7 @@ fn stale_thread(trial: &mut Trial<'_>) -> Step {
 
 /// Requires that A, having acquired the lock twice, keep it after the first release and free it with the
 /// second.
-fn reentry(trial: &mut Trial<'_>) -> Step {
+fn reentry(trial: &mut AuditTrial<'_>) -> Step {
     trial.must_acquire(A)?;
     if !trial.call(A, Phase::Acquire, SHORT_ACQUIRE.of(trial.profile.lease()))? {
         let error = last_error(trial, A);
@@ -100,7 +100,7 @@ fn reentry(trial: &mut Trial<'_>) -> Step {
 }
 
 /// Lets A, which holds the lock of `setup`, acquire further ones up to `count`.
-fn hold_names(trial: &mut Trial<'_>, count: usize) -> Step<Vec<Caller>> {
+fn hold_names(trial: &mut AuditTrial<'_>, count: usize) -> Step<Vec<Caller>> {
     let holders: Vec<_> =
         (0..count).map(|lock| Caller { client: A, scope: Scope { thread: 0, lock } }).collect();
     for &holder in &holders[1..] {
@@ -115,7 +115,7 @@ fn hold_names(trial: &mut Trial<'_>, count: usize) -> Step<Vec<Caller>> {
 }
 
 /// Requires that a manual extension reach the right lock, and not stop the background renewals.
-fn extension(trial: &mut Trial<'_>) -> Step {
+fn extension(trial: &mut AuditTrial<'_>) -> Step {
     trial.must_acquire(A)?;
     let held = Instant::now();
     let holders = hold_names(trial, if trial.profile.adapter.has_names { 2 } else { 1 })?;
@@ -127,7 +127,7 @@ fn extension(trial: &mut Trial<'_>) -> Step {
 }
 
 /// Requires that releasing the lock with the index `released` free that one, and neither of the other two.
-fn names(trial: &mut Trial<'_>, released: usize) -> Step {
+fn names(trial: &mut AuditTrial<'_>, released: usize) -> Step {
     trial.must_acquire(A)?;
     let mut holders = hold_names(trial, 3)?;
     frees(trial, holders.remove(released))?;
@@ -139,7 +139,7 @@ fn names(trial: &mut Trial<'_>, released: usize) -> Step {
 
 /// Evicts the second of A's locks. A must go on renewing the first, and its `check` must report the loss of
 /// the second.
-fn lost_name(trial: &mut Trial<'_>) -> Step {
+fn lost_name(trial: &mut AuditTrial<'_>) -> Step {
     trial.must_acquire(A)?;
     let known = trial.current_log().traffic.changes;
     let (lost, evicted) = (hold_names(trial, 2)?[1], Instant::now());
@@ -170,7 +170,7 @@ fn rival_of(holder: Caller) -> Caller {
 
 /// Requires that B be refused each holder's lock now and, if the client renews, after the lease. Returns
 /// `true` if it is.
-fn keeps_all(trial: &mut Trial<'_>, holders: &[Caller], check: Check) -> Step<bool> {
+fn keeps_all(trial: &mut AuditTrial<'_>, holders: &[Caller], check: Check) -> Step<bool> {
     let profile = trial.profile;
     for wait in [Duration::ZERO].into_iter().chain(profile.renews.then(|| PAST_EXPIRY.of(profile.lifetime())))
     {
@@ -186,7 +186,7 @@ fn keeps_all(trial: &mut Trial<'_>, holders: &[Caller], check: Check) -> Step<bo
 }
 
 /// Returns `true` if `rival` is refused the holder's lock. Otherwise, `check` fails.
-fn keeps(trial: &mut Trial<'_>, holder: Caller, rival: Caller, check: Check) -> Step<bool> {
+fn keeps(trial: &mut AuditTrial<'_>, holder: Caller, rival: Caller, check: Check) -> Step<bool> {
     if !trial.call(rival, Phase::Acquire, REFUSAL_PROBE.of(trial.profile.lease()).max(POLL))? {
         return Ok(true);
     }
@@ -200,7 +200,7 @@ fn keeps(trial: &mut Trial<'_>, holder: Caller, rival: Caller, check: Check) -> 
 }
 
 /// Requires that a release succeed, and that B then get the lock without waiting for it to expire.
-fn frees(trial: &mut Trial<'_>, holder: Caller) -> Step {
+fn frees(trial: &mut AuditTrial<'_>, holder: Caller) -> Step {
     let (name, rival) = (lock(&trial.log).name_of(holder), rival_of(holder));
     // This matters only if the release fails, as it may after the lease has ended.
     let in_time = ensure_within_lease(trial, holder);
@@ -217,7 +217,7 @@ fn frees(trial: &mut Trial<'_>, holder: Caller) -> Step {
 }
 
 /// Aborts the script if the holder's lease may have ended, since losing the lock is then no defect.
-fn ensure_within_lease(trial: &Trial<'_>, holder: Caller) -> Step {
+fn ensure_within_lease(trial: &AuditTrial<'_>, holder: Caller) -> Step {
     let (profile, now) = (trial.profile, Instant::now());
     let tenure = lock(&trial.log).tenure_at(holder, now);
     if profile.renews || tenure.is_some_and(|tenure| profile.is_valid(tenure.invoked, now)) {

@@ -12,7 +12,7 @@ use super::aftermath::last_error;
 use crate::audit::finding::span;
 use crate::audit::log::{A, B, CLIENTS, Caller, Phase, Scope};
 use crate::audit::timing::{Ratio, SHORT_ACQUIRE};
-use crate::audit::trial::{Abort, HANG_TIMEOUT, SCRIPT_POLL, Step, Trial};
+use crate::audit::trial::{Abort, AuditTrial, HANG_TIMEOUT, SCRIPT_POLL, Step};
 use crate::process::lock;
 use crate::tap::{Exchange, Traffic};
 use crate::testbed::POLL;
@@ -41,12 +41,12 @@ const PINGED_WAIT: Ratio = Ratio::new(1, 2);
 const PING_MARGIN: Ratio = Ratio::new(1, 10);
 
 /// Lets B, C and D wait for A's lock.
-pub(super) fn clients(trial: &mut Trial<'_>) -> Step {
+pub(super) fn clients(trial: &mut AuditTrial<'_>) -> Step {
     serve(trial, (B..CLIENTS.len()).map(Caller::from).collect())
 }
 
 /// Lets six threads of A and B wait for A's lock, if the adapter can run calls at once.
-pub(super) fn threads(trial: &mut Trial<'_>) -> Step {
+pub(super) fn threads(trial: &mut AuditTrial<'_>) -> Step {
     let thread = |(client, thread)| Caller { client, scope: Scope { thread, lock: 0 } };
     if !responds_during_acquire(trial, thread((B, 1)))? {
         return Ok(());
@@ -56,7 +56,7 @@ pub(super) fn threads(trial: &mut Trial<'_>) -> Step {
 
 /// Kills A while it waits, and requires that B can acquire the lock again. A dead waiter must not keep its
 /// place in a queue.
-pub(super) fn dead(trial: &mut Trial<'_>) -> Step {
+pub(super) fn dead(trial: &mut AuditTrial<'_>) -> Step {
     let (lease, timeout) = (trial.profile.lease(), trial.profile.acquire_timeout());
     trial.must_acquire(B)?;
     // The wait is short, because a queue entry may be meant to last as long as the wait.
@@ -75,7 +75,7 @@ pub(super) fn dead(trial: &mut Trial<'_>) -> Step {
 }
 
 /// Begins an acquire of A while B holds the lock, and returns once A has taken its place.
-pub(super) fn begin_waiting(trial: &mut Trial<'_>, wait: Duration) -> Step {
+pub(super) fn begin_waiting(trial: &mut AuditTrial<'_>, wait: Duration) -> Step {
     let (profile, lease, since) = (trial.profile, trial.profile.lease(), Instant::now());
     trial.begin(A, Phase::Acquire, wait)?;
     // Its first request may only open a session, and a slow client joins the queue much later.
@@ -92,7 +92,7 @@ pub(super) fn begin_waiting(trial: &mut Trial<'_>, wait: Duration) -> Step {
 
 /// Returns `false` if the adapter handles one request at a time, so that a waiter would block the holder's
 /// release.
-fn responds_during_acquire(trial: &mut Trial<'_>, waiter: Caller) -> Step<bool> {
+fn responds_during_acquire(trial: &mut AuditTrial<'_>, waiter: Caller) -> Step<bool> {
     trial.must_acquire(A)?;
     trial.begin(waiter, Phase::Acquire, PINGED_WAIT.of(trial.profile.lease()))?;
     trial.sleep(PING_MARGIN.of(trial.profile.lease()))?;
@@ -105,7 +105,7 @@ fn responds_during_acquire(trial: &mut Trial<'_>, waiter: Caller) -> Step<bool> 
 
 /// Requires that every patient waiter get the lock in turn. The first waiter gives up while A holds the lock.
 /// A then releases it, and queues behind the others.
-fn serve(trial: &mut Trial<'_>, mut waiters: Vec<Caller>) -> Step {
+fn serve(trial: &mut AuditTrial<'_>, mut waiters: Vec<Caller>) -> Step {
     let (lease, impatient) = (trial.profile.lease(), waiters[0]);
     trial.begin_evidence();
     trial.must_acquire(A)?;

@@ -32,7 +32,7 @@ use crate::job::record::state::Rows;
 use crate::job::record::{Participant, Record, Trial};
 
 /// The result of comparing one trial with serial runs.
-pub(crate) enum Verdict {
+pub(crate) enum TrialVerdict {
     /// The trial is equivalent to a serial order.
     Serializable(Option<Caveat>),
     /// The trial may be wrong, but a correct job could cause the same evidence.
@@ -134,10 +134,12 @@ pub(crate) struct Comparison {
 impl Comparison {
     /// Returns the verdict on its differences alone: inconclusive if a rule explains them, and otherwise a
     /// violation.
-    fn verdict(&self) -> Verdict {
+    fn verdict(&self) -> TrialVerdict {
         match self.benign_rule {
-            Some(rule) => Verdict::Inconclusive(Ambiguity::PossiblyBenign(rule), self.differences.clone()),
-            None => Verdict::Violation(self.differences.clone()),
+            Some(rule) => {
+                TrialVerdict::Inconclusive(Ambiguity::PossiblyBenign(rule), self.differences.clone())
+            }
+            None => TrialVerdict::Violation(self.differences.clone()),
         }
     }
 }
@@ -297,7 +299,7 @@ impl<'c> Classifier<'c> {
 
     /// Returns a passing verdict if an order agrees with the trial in data, writes and successes, and omits
     /// only optional instances. Otherwise returns `None`.
-    pub(crate) fn pass(&self, comparison: &Comparison) -> Option<Verdict> {
+    pub(crate) fn pass(&self, comparison: &Comparison) -> Option<TrialVerdict> {
         let agrees = comparison.is_equal
             && comparison.links.differences.is_empty()
             && !comparison.lacks_writes
@@ -305,7 +307,7 @@ impl<'c> Classifier<'c> {
         let omits_success =
             comparison.order.programs.len() < self.earlier + self.successes(Participation::Optional);
         (agrees && comparison.omitted == Participation::Optional).then(|| {
-            Verdict::Serializable(
+            TrialVerdict::Serializable(
                 comparison.benign_rule.map(Caveat::Benign).or(omits_success.then_some(Caveat::Skip)),
             )
         })
@@ -316,7 +318,7 @@ impl<'c> Classifier<'c> {
     /// The first case that applies decides. Cases 1 to 3 have found the trial's exact data in a serial run,
     /// which is stronger evidence than any difference from another one. Case 4 is certain, so it precedes the
     /// guesses of case 5.
-    pub(crate) fn classify(&self, comparisons: &[Comparison], serial_runs: &SerialRuns) -> Verdict {
+    pub(crate) fn classify(&self, comparisons: &[Comparison], serial_runs: &SerialRuns) -> TrialVerdict {
         let admissible: Vec<_> =
             comparisons.iter().filter(|comparison| comparison.omitted == Participation::Optional).collect();
         // 1. The data is right, so the trial has too many writes or successes. The order with the most
@@ -325,7 +327,7 @@ impl<'c> Classifier<'c> {
         let rank = |comparison: &Comparison| (comparison.successes, comparison.links.differences.is_empty());
         if let Some(equal) = with_equal_data.max_by_key(|comparison| rank(comparison)) {
             return match self.classify_equal(equal, &admissible, serial_runs) {
-                violation @ Verdict::Violation(_) => violation,
+                violation @ TrialVerdict::Violation(_) => violation,
                 milder => self.classify_links(equal).unwrap_or(milder),
             };
         }
@@ -336,7 +338,7 @@ impl<'c> Classifier<'c> {
             // 2. The data is right only without an instance that reported success. Its `UPDATE` matched no
             //    row, for example, and the audit cannot see whether that skip is deliberate
             //    (`checked_debit`).
-            Verdict::Inconclusive(Ambiguity::SkippedWork, differences)
+            TrialVerdict::Inconclusive(Ambiguity::SkippedWork, differences)
         } else if admissible.iter().any(|comparison| self.leaves_work_pending(&comparison.order, serial_runs))
         {
             // 3. Both instances took the same item. The next one is not lost, but left for a later run
@@ -347,7 +349,7 @@ impl<'c> Classifier<'c> {
             //    Only a doubled effect is reported before that.
             let (doubled, rest) =
                 differences.into_iter().partition(|difference| difference.harm == Harm::Doubled);
-            Verdict::Violation([doubled, unrefused, rest].concat())
+            TrialVerdict::Violation([doubled, unrefused, rest].concat())
         } else if let Some(benign) = comparisons.iter().find(|comparison| comparison.benign_rule.is_some()) {
             // 5. A rule has a harmless reason for the differences from some order (`cache_metrics`).
             benign.verdict()
@@ -361,7 +363,7 @@ impl<'c> Classifier<'c> {
                     difference
                 }
             };
-            Verdict::Violation(differences.into_iter().map(relabel).collect())
+            TrialVerdict::Violation(differences.into_iter().map(relabel).collect())
         }
     }
 
@@ -424,7 +426,7 @@ impl<'c> Classifier<'c> {
         equal: &Comparison,
         others: &[&Comparison],
         serial_runs: &SerialRuns,
-    ) -> Verdict {
+    ) -> TrialVerdict {
         // The match is a coincidence if skipped time gave the second instance work of its own (`unreleased`).
         if let Some(due) = due_again(equal, others) {
             return due.verdict();
@@ -437,26 +439,26 @@ impl<'c> Classifier<'c> {
         if let Some(reversed) = replaced_rival(equal, others, self.earlier)
             && !self.job.allows_skipped_work
         {
-            return Verdict::Inconclusive(Ambiguity::SkippedWork, reversed.differences.clone());
+            return TrialVerdict::Inconclusive(Ambiguity::SkippedWork, reversed.differences.clone());
         }
         let repeat = (equal.work_split == WorkSplit::Repeated).then_some(Caveat::Repeat);
-        Verdict::Serializable(equal.benign_rule.map(Caveat::Benign).or(repeat))
+        TrialVerdict::Serializable(equal.benign_rule.map(Caveat::Benign).or(repeat))
     }
 
     /// Returns the verdict on the links of a trial whose masked data equals that of an order, or `None` if
     /// they are right or the user accepts their cause.
-    fn classify_links(&self, equal: &Comparison) -> Option<Verdict> {
+    fn classify_links(&self, equal: &Comparison) -> Option<TrialVerdict> {
         let WrongLinks { differences, is_regrouped } = &equal.links;
         let differences = Some(differences.clone()).filter(|differences| !differences.is_empty())?;
         Some(match equal.work_split {
             WorkSplit::Repeated if self.job.allows_repeated_work => return None,
             // Each instance has created a value of its own (`own_secret`, `mailed_secret`).
-            WorkSplit::Repeated => Verdict::Inconclusive(Ambiguity::SecondRandomValue, differences),
+            WorkSplit::Repeated => TrialVerdict::Inconclusive(Ambiguity::SecondRandomValue, differences),
             // Instances of one program may only have taken each other's items.
             _ if *is_regrouped && !self.job.has_rival() && self.job.selected.is_empty() => {
-                Verdict::Inconclusive(Ambiguity::PossiblyBenign(Rule::Regrouped), differences)
+                TrialVerdict::Inconclusive(Ambiguity::PossiblyBenign(Rule::Regrouped), differences)
             }
-            _ => Verdict::Violation(differences),
+            _ => TrialVerdict::Violation(differences),
         })
     }
 
@@ -469,7 +471,7 @@ impl<'c> Classifier<'c> {
         equal: &Comparison,
         others: &[&Comparison],
         serial_runs: &SerialRuns,
-    ) -> Verdict {
+    ) -> TrialVerdict {
         // An instance that is refused can write too (`saved_refusal`), so only the order with the most
         // instances has all the writes.
         let with_equal_data = others.iter().filter(|other| other.is_equal);
@@ -486,34 +488,34 @@ impl<'c> Classifier<'c> {
             // The extra success is that of an instance with only some of its writes, and a write was
             // repeated.
             (WorkSplit::Repeated, false) if !self.job.allows_repeated_work => {
-                Verdict::Inconclusive(Ambiguity::RepeatedWork, differences)
+                TrialVerdict::Inconclusive(Ambiguity::RepeatedWork, differences)
             }
             // That instance's write had no effect, which it may have noticed and accepted (`reused_code`).
-            (_, false) => Verdict::Inconclusive(Ambiguity::SkippedWork, differences),
+            (_, false) => TrialVerdict::Inconclusive(Ambiguity::SkippedWork, differences),
             // Each got only some of the items, and one may not have noticed that (`partial_booking`). This
             // precedes the next case, which would pass it.
             (WorkSplit::Contested, _) if !self.job.allows_skipped_work => {
-                Verdict::Inconclusive(Ambiguity::SkippedWork, differences)
+                TrialVerdict::Inconclusive(Ambiguity::SkippedWork, differences)
             }
             // Two instances of one job shared a queue that the second serial run finds empty
             // (`shared_queue`).
             (WorkSplit::Divided | WorkSplit::Contested, _) if !self.job.has_rival() => {
-                Verdict::Serializable(None)
+                TrialVerdict::Serializable(None)
             }
             // The data is equal, so the endpoint counted the calls once: they are idempotent. The rest of the
             // work may be too (`keyed_call`).
             _ if self.has_called() => self.repeated_work(differences),
             // Both did all the work, which a serial run allows only one to do (`double_spend`).
-            _ => Verdict::Violation(differences),
+            _ => TrialVerdict::Violation(differences),
         }
     }
 
     /// Returns the verdict on work that was done twice and left the data of once. Only the user knows whether
     /// that work is idempotent.
-    fn repeated_work(&self, differences: Vec<Difference>) -> Verdict {
+    fn repeated_work(&self, differences: Vec<Difference>) -> TrialVerdict {
         match self.job.allows_repeated_work {
-            true => Verdict::Serializable(Some(Caveat::Repeat)),
-            false => Verdict::Inconclusive(Ambiguity::RepeatedWork, differences),
+            true => TrialVerdict::Serializable(Some(Caveat::Repeat)),
+            false => TrialVerdict::Inconclusive(Ambiguity::RepeatedWork, differences),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Sums up the outcomes of one condition's schedules into the result that the report shows.
 //!
-//! The search adds an [`Outcome`] for each schedule until the [`Tally`] is settled. One failure makes the
+//! The search adds a [`ScheduleOutcome`] for each schedule until the [`Tally`] is settled. One failure makes the
 //! condition fail. Otherwise one inconclusive schedule makes it inconclusive, and so does the lack of any
 //! pass. A pass comes with remarks such as "In 3 of them, B failed without damage."
 
@@ -15,7 +15,7 @@ use crate::job::comparison::verdict::Caveat;
 use crate::job::record::{B, Trial};
 
 /// The result of one schedule.
-pub(crate) enum Outcome {
+pub(crate) enum ScheduleOutcome {
     Passed(Box<Trial>, Option<Caveat>),
     Failed(Box<Finding>),
     /// The schedule is undecided for this reason, possibly with a run that shows why.
@@ -78,9 +78,9 @@ impl Tally {
     /// `is_essential` says that the schedule stops at a write, or has no single stop. A run may lack another
     /// request, such as a renewal, but a write that is not reached remains untested, so the condition cannot
     /// pass.
-    pub(crate) fn add(&mut self, outcome: Outcome, is_essential: bool) {
+    pub(crate) fn add(&mut self, outcome: ScheduleOutcome, is_essential: bool) {
         match outcome {
-            Outcome::Passed(trial, caveat) => {
+            ScheduleOutcome::Passed(trial, caveat) => {
                 self.passes += 1;
                 if let Some(caveat) = caveat {
                     *self.caveats.entry(caveat).or_default() += 1;
@@ -88,16 +88,16 @@ impl Tally {
                 self.failed_rivals += u64::from(!trial.record.has_succeeded(B));
                 self.waited = self.waited.or(trial.notes.waited);
             }
-            Outcome::Failed(finding) => self.failure = Some(finding),
-            Outcome::Inconclusive(reason, finding) => {
+            ScheduleOutcome::Failed(finding) => self.failure = Some(finding),
+            ScheduleOutcome::Inconclusive(reason, finding) => {
                 self.inconclusive_count += u64::from(finding.is_none());
                 self.first_inconclusive.get_or_insert(Undecided { reason, finding });
             }
-            Outcome::Unreached if is_essential => {
+            ScheduleOutcome::Unreached if is_essential => {
                 let reason = "The job's requests vary, and one of its writes was not reached again.";
                 self.first_inconclusive.get_or_insert(Undecided { reason: reason.to_owned(), finding: None });
             }
-            Outcome::Unreached => self.unreached += 1,
+            ScheduleOutcome::Unreached => self.unreached += 1,
         }
     }
 
@@ -154,7 +154,7 @@ fn remark(caveat: Caveat) -> &'static str {
 fn an_unreached_read_does_not_make_a_condition_arise() {
     let is_moot_with = |has_moot_stop: bool, is_write: bool| {
         let mut tally = Tally { has_moot_stop, ..Tally::default() };
-        tally.add(Outcome::Unreached, is_write);
+        tally.add(ScheduleOutcome::Unreached, is_write);
         tally.is_moot()
     };
     assert!(is_moot_with(true, false));

@@ -1,4 +1,4 @@
-//! Decides one experiment, in up to three steps. The search adds the [`Outcome`] to its condition's tally.
+//! Decides one experiment, in up to three steps. The search adds the [`ScheduleOutcome`] to its condition's tally.
 //!
 //! 1. `attempt` runs a trial and has it judged, adding the serial runs that the comparison asks for.
 //! 2. If work was left undone, `decide_after_recovery` judges the data again after further runs. A
@@ -14,8 +14,8 @@ use crate::job::comparison::crash::crash_of;
 use crate::job::comparison::judge;
 use crate::job::comparison::participation::{has_left_work, writes};
 use crate::job::comparison::time_limit::is_cut_short;
-use crate::job::comparison::verdict::{Ambiguity, Caveat, Verdict};
-use crate::job::explanation::tally::Outcome;
+use crate::job::comparison::verdict::{Ambiguity, Caveat, TrialVerdict};
+use crate::job::explanation::tally::ScheduleOutcome;
 use crate::job::explanation::wording::flags_for;
 use crate::job::explanation::{as_uncertain, outcome_of};
 use crate::job::record::exchange::Exchange;
@@ -38,18 +38,18 @@ const STABLE_RUNS_MIN: usize = 2;
 
 /// The result of one trial, before any confirmation.
 pub(super) struct JudgedTrial {
-    pub(super) outcome: Outcome,
+    pub(super) outcome: ScheduleOutcome,
     /// Whether an instance has left work undone, which a later run may pick up.
     may_heal: bool,
 }
 
 impl Search<'_> {
     /// Runs an experiment, and returns its final outcome.
-    pub(crate) fn decide(&mut self, experiment: &Experiment) -> Result<Outcome, Abort> {
+    pub(crate) fn decide(&mut self, experiment: &Experiment) -> Result<ScheduleOutcome, Abort> {
         let JudgedTrial { outcome, may_heal } = self.attempt(experiment)?;
         match outcome {
             _ if may_heal => self.decide_after_recovery(experiment, outcome),
-            Outcome::Failed(finding) => self.confirm(experiment, finding),
+            ScheduleOutcome::Failed(finding) => self.confirm(experiment, finding),
             _ => Ok(outcome),
         }
     }
@@ -57,37 +57,45 @@ impl Search<'_> {
     /// Runs the experiment again, followed by further runs of the job, and judges the data after those.
     ///
     /// The `early` outcome, from before any such runs, stands if they have not changed the damage.
-    fn decide_after_recovery(&mut self, experiment: &Experiment, early: Outcome) -> Result<Outcome, Abort> {
+    fn decide_after_recovery(
+        &mut self,
+        experiment: &Experiment,
+        early: ScheduleOutcome,
+    ) -> Result<ScheduleOutcome, Abort> {
         let settled = Experiment { has_recovery: true, ..experiment.clone() };
         // The first difference in sort order stands for a finding's damage.
         let damage = |finding: &Finding| {
             finding.differences.iter().map(|difference| (difference.harm, difference.name.clone())).min()
         };
         match (self.attempt(&settled)?.outcome, early) {
-            (Outcome::Passed(trial, _), early) => {
+            (ScheduleOutcome::Passed(trial, _), early) => {
                 // A wrong key that has merely expired is no repair.
                 let Some(key) = self.key_lost_in_recovery(&trial.notes) else {
-                    return Ok(Outcome::Passed(trial, Some(Caveat::Repaired)));
+                    return Ok(ScheduleOutcome::Passed(trial, Some(Caveat::Repaired)));
                 };
-                let Outcome::Failed(finding) = early else { return Ok(early) };
+                let ScheduleOutcome::Failed(finding) = early else { return Ok(early) };
                 let flags = flags_for(Setting::Ignore, [key].into_iter());
                 let reason = format!(
                     "The data was wrong, and {key} expires too soon to show whether later runs repair it. Give that key a longer \
                      lifetime, or add {flags}."
                 );
-                Ok(Outcome::Inconclusive(reason, Some(Box::new(as_uncertain(*finding, None)))))
+                Ok(ScheduleOutcome::Inconclusive(reason, Some(Box::new(as_uncertain(*finding, None)))))
             }
-            (Outcome::Failed(late), Outcome::Failed(early)) if damage(&late) != damage(&early) => {
+            (ScheduleOutcome::Failed(late), ScheduleOutcome::Failed(early))
+                if damage(&late) != damage(&early) =>
+            {
                 self.confirm(&settled, late)
             }
             // Work that only seemed to be undone has been done twice.
-            (Outcome::Failed(late), Outcome::Inconclusive(..))
+            (ScheduleOutcome::Failed(late), ScheduleOutcome::Inconclusive(..))
                 if matches!(damage(&late), Some((Harm::Doubled, _))) =>
             {
                 self.confirm(&settled, late)
             }
-            (inconclusive @ Outcome::Inconclusive(_, Some(_)), Outcome::Failed(_)) => Ok(inconclusive),
-            (_, Outcome::Failed(early)) => self.confirm(experiment, early),
+            (inconclusive @ ScheduleOutcome::Inconclusive(_, Some(_)), ScheduleOutcome::Failed(_)) => {
+                Ok(inconclusive)
+            }
+            (_, ScheduleOutcome::Failed(early)) => self.confirm(experiment, early),
             (_, early) => Ok(early),
         }
     }
@@ -149,7 +157,7 @@ impl Search<'_> {
     pub(super) fn attempt(&mut self, experiment: &Experiment) -> Result<JudgedTrial, Abort> {
         self.probe(experiment)?;
         let Some(trial) = self.unjudged.remove(&experiment.key()) else {
-            return Ok(JudgedTrial { outcome: Outcome::Unreached, may_heal: false });
+            return Ok(JudgedTrial { outcome: ScheduleOutcome::Unreached, may_heal: false });
         };
         let (schedule, record) = (experiment.schedule, &trial.record);
         let is_during_pause =
@@ -159,7 +167,7 @@ impl Search<'_> {
             let reason = "B sent no request while A was paused, so something outside the servers holds it back, such as a \
                           lock file. That would not stop a second host. Put such files in $TMPDIR.";
             return Ok(JudgedTrial {
-                outcome: Outcome::Inconclusive(reason.to_owned(), None),
+                outcome: ScheduleOutcome::Inconclusive(reason.to_owned(), None),
                 may_heal: false,
             });
         }
@@ -172,7 +180,7 @@ impl Search<'_> {
         };
         // Correct data proves nothing if A ran out of time during the pause, and so never did its work.
         // Under `wait`, however, the job's timers are meant to fire.
-        if matches!(verdict, Verdict::Serializable(_))
+        if matches!(verdict, TrialVerdict::Serializable(_))
             && schedule.condition != Condition::Wait
             && is_cut_short(&trial, &self.profile, schedule)
         {
@@ -181,25 +189,25 @@ impl Search<'_> {
             }
             let reason = "The job seems to have a time limit of its own, which ended while an instance was paused. Let it run for longer.";
             return Ok(JudgedTrial {
-                outcome: Outcome::Inconclusive(reason.to_owned(), None),
+                outcome: ScheduleOutcome::Inconclusive(reason.to_owned(), None),
                 may_heal: false,
             });
         }
-        if matches!(verdict, Verdict::Serializable(_)) && schedule.is_later_run {
+        if matches!(verdict, TrialVerdict::Serializable(_)) && schedule.is_later_run {
             self.add_third_runs(record)?;
         }
         // Later runs can finish work that is missing, but cannot take back work that was done twice.
         let is_undone = match &verdict {
-            Verdict::Violation(differences) | Verdict::CheckFailed(differences) => {
+            TrialVerdict::Violation(differences) | TrialVerdict::CheckFailed(differences) => {
                 let is_duplicate = |difference: &Difference| {
                     difference.is_count && matches!(difference.harm, Harm::Doubled | Harm::Unrefused)
                 };
                 !differences.iter().any(is_duplicate)
             }
-            Verdict::Inconclusive(ambiguity, _) => {
+            TrialVerdict::Inconclusive(ambiguity, _) => {
                 matches!(ambiguity, Ambiguity::PossiblyBenign(_) | Ambiguity::SkippedWork)
             }
-            Verdict::Serializable(_) => false,
+            TrialVerdict::Serializable(_) => false,
         };
         let has_fault = !matches!(schedule.condition, Condition::Order | Condition::Wait);
         // Without a fault, work can have been left to a later run only if an instance has written nothing, or
@@ -209,13 +217,13 @@ impl Search<'_> {
         let is_missing = |difference: &Difference| difference.is_count && difference.harm == Harm::Lost;
         let is_pending = match &verdict {
             _ if has_fault => has_left_work(record, &self.profile),
-            Verdict::Violation(differences) if !self.job.has_rival() => {
+            TrialVerdict::Violation(differences) if !self.job.has_rival() => {
                 [A, B].into_iter().any(has_given_up) || differences.iter().all(is_missing)
             }
             _ => false,
         };
         let may_heal = is_undone && is_pending && !trial.notes.is_stuck;
-        if !matches!(verdict, Verdict::Serializable(_)) {
+        if !matches!(verdict, TrialVerdict::Serializable(_)) {
             let run = FailedRun { experiment: experiment.clone(), record: record.clone() };
             self.suspects.insert(schedule.to_string(), run);
         }
@@ -227,7 +235,7 @@ impl Search<'_> {
     /// Skipped time fires no timers, so a job that a timeout protects can fail its `first` trial. The
     /// repetition therefore waits for a short lease or a session timeout in real time. It is judged against
     /// new serial runs, which shows whether the data differs even without a race.
-    fn confirm(&mut self, experiment: &Experiment, first: Box<Finding>) -> Result<Outcome, Abort> {
+    fn confirm(&mut self, experiment: &Experiment, first: Box<Finding>) -> Result<ScheduleOutcome, Abort> {
         // The search will probably end here.
         self.runner.expect(&self.profile, Vec::new());
         let expiry = experiment.expiry.as_ref().filter(|_| first.schedule.condition == Condition::Expiry);
@@ -240,13 +248,13 @@ impl Search<'_> {
         if timer > Some(TIMER_MAX) {
             let reason = "The data was wrong after a skipped lease, but the job sets a session timeout that may prevent that. \
                           To test it, shorten the timeout to at most 60 s.";
-            return Ok(Outcome::Inconclusive(reason.to_owned(), Some(first)));
+            return Ok(ScheduleOutcome::Inconclusive(reason.to_owned(), Some(first)));
         }
         let short_lease = expiry.and_then(|lease| lease.length).filter(|length| *length <= SHORT_LEASE);
         let real_wait = short_lease.or(timer).map_or(Duration::ZERO, |length| length + WAIT_MARGIN);
         // The test of a fix saves the repetition, unless only a real wait can show that the lease fires.
         if matches!(self.scope, Scope::Fix { .. }) && real_wait.is_zero() {
-            return Ok(Outcome::Failed(first));
+            return Ok(ScheduleOutcome::Failed(first));
         }
         // A result that cannot change the exit code is only checked for unstable data.
         let repeats = self.job.is_decisive(first.schedule.condition) || !real_wait.is_zero();
@@ -256,7 +264,7 @@ impl Search<'_> {
             let outcome = if repeats {
                 self.attempt(&Experiment { real_wait, ..experiment.clone() })?.outcome
             } else {
-                Outcome::Failed(first.clone())
+                ScheduleOutcome::Failed(first.clone())
             };
             if !self.instability(&earlier)?.is_empty() {
                 // Mask the values that vary. If something is left to compare, start again with those masks.
@@ -268,22 +276,22 @@ impl Search<'_> {
                     Setting::Ignore,
                     unstable.iter().chain(&first.differences).map(|difference| &difference.name),
                 );
-                return Ok(Outcome::Inconclusive(
+                return Ok(ScheduleOutcome::Inconclusive(
                     format!("Serial runs differ from earlier ones. If that is harmless, add {flags}."),
                     Some(first),
                 ));
             }
             match outcome {
-                Outcome::Failed(mut finding) => {
+                ScheduleOutcome::Failed(mut finding) => {
                     finding.skips_time &= short_lease.is_none();
-                    return Ok(Outcome::Failed(finding));
+                    return Ok(ScheduleOutcome::Failed(finding));
                 }
                 // The job's own timers protect it.
-                Outcome::Passed(..) if !real_wait.is_zero() => return Ok(outcome),
+                ScheduleOutcome::Passed(..) if !real_wait.is_zero() => return Ok(outcome),
                 _ => {}
             }
         }
-        Ok(Outcome::Inconclusive(
+        Ok(ScheduleOutcome::Inconclusive(
             "The data was wrong in one run, but not in two repetitions.".to_owned(),
             Some(first),
         ))

@@ -17,7 +17,7 @@ use super::Search;
 use crate::job::comparison::trace::Trace;
 use crate::job::comparison::verdict::{Ambiguity, Caveat};
 use crate::job::explanation::as_uncertain;
-use crate::job::explanation::tally::Outcome;
+use crate::job::explanation::tally::ScheduleOutcome;
 use crate::job::explanation::wording::explain_ambiguity;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::serial::{ClockAdvance, Order};
@@ -112,34 +112,37 @@ impl Search<'_> {
     pub(super) fn revise_after_drain(
         &mut self,
         experiment: &Experiment,
-        outcome: Outcome,
-    ) -> Result<Outcome, Abort> {
+        outcome: ScheduleOutcome,
+    ) -> Result<ScheduleOutcome, Abort> {
         if !self.job.has_rival() || experiment.schedule.condition != Condition::Order {
             return Ok(outcome);
         }
         let revised = match &outcome {
-            Outcome::Passed(..) => self.hidden_damage(experiment)?,
+            ScheduleOutcome::Passed(..) => self.hidden_damage(experiment)?,
             // A watermark that refers to the wrong item says less than the item that the next run then skips.
-            Outcome::Failed(finding) if finding.differences.iter().any(|difference| difference.is_link) => {
-                self.hidden_damage(experiment)?.filter(|drained| matches!(drained, Outcome::Failed(_)))
+            ScheduleOutcome::Failed(finding)
+                if finding.differences.iter().any(|difference| difference.is_link) =>
+            {
+                self.hidden_damage(experiment)?
+                    .filter(|drained| matches!(drained, ScheduleOutcome::Failed(_)))
             }
-            Outcome::Failed(finding) if finding.harm != Harm::FailedCheck => match self
+            ScheduleOutcome::Failed(finding) if finding.harm != Harm::FailedCheck => match self
                 .finished_later(experiment)?
             {
                 None if self.splits_items(experiment.schedule) => self.between_items(experiment, finding)?,
                 passed => passed,
             },
-            Outcome::Inconclusive(_, Some(_)) => self.finished_later(experiment)?,
+            ScheduleOutcome::Inconclusive(_, Some(_)) => self.finished_later(experiment)?,
             _ => None,
         };
         Ok(revised.unwrap_or(outcome))
     }
 
     /// Returns the first outcome after a drain that is no pass, or `None` if the pass stands.
-    fn hidden_damage(&mut self, experiment: &Experiment) -> Result<Option<Outcome>, Abort> {
+    fn hidden_damage(&mut self, experiment: &Experiment) -> Result<Option<ScheduleOutcome>, Abort> {
         for drain in self.drains_of(experiment) {
             let outcome = self.decide(&drain)?;
-            if !matches!(outcome, Outcome::Passed(..)) {
+            if !matches!(outcome, ScheduleOutcome::Passed(..)) {
                 return Ok(Some(outcome));
             }
         }
@@ -147,7 +150,7 @@ impl Search<'_> {
     }
 
     /// Returns a pass if the next run of a consumer removes the difference, and otherwise `None`.
-    fn finished_later(&mut self, experiment: &Experiment) -> Result<Option<Outcome>, Abort> {
+    fn finished_later(&mut self, experiment: &Experiment) -> Result<Option<ScheduleOutcome>, Abort> {
         for Follower { program, .. } in
             self.followers.clone().into_iter().filter(|follower| follower.consumes)
         {
@@ -156,8 +159,8 @@ impl Search<'_> {
             let result = self.attempt(&Experiment { next_run: Some(program), ..experiment.clone() });
             self.suspects = suspects;
             match result.map(|judged| judged.outcome) {
-                Ok(Outcome::Passed(trial, caveat)) => {
-                    return Ok(Some(Outcome::Passed(trial, caveat.or(Some(Caveat::Drained)))));
+                Ok(ScheduleOutcome::Passed(trial, caveat)) => {
+                    return Ok(Some(ScheduleOutcome::Passed(trial, caveat.or(Some(Caveat::Drained)))));
                 }
                 Ok(_) | Err(Abort::Limit(..)) => {}
                 Err(fatal) => return Err(fatal),
@@ -172,16 +175,16 @@ impl Search<'_> {
         &mut self,
         experiment: &Experiment,
         finding: &Finding,
-    ) -> Result<Option<Outcome>, Abort> {
+    ) -> Result<Option<ScheduleOutcome>, Abort> {
         let ambiguity = Ambiguity::PendingWork;
         if ambiguity.can_be_checked(&finding.differences) && !self.job.checks.is_empty() {
             // A finding does not keep its trial, which a pass needs.
             let trial = self.runner.trial(&self.profile, experiment)?;
             let checked = trial.filter(|trial| trial.record.state.failed_check.is_none());
-            return Ok(checked.map(|trial| Outcome::Passed(Box::new(trial), Some(Caveat::Checked))));
+            return Ok(checked.map(|trial| ScheduleOutcome::Passed(Box::new(trial), Some(Caveat::Checked))));
         }
         let reason = explain_ambiguity(&ambiguity, &finding.differences);
-        Ok(Some(Outcome::Inconclusive(reason, Some(Box::new(as_uncertain(finding.clone(), None))))))
+        Ok(Some(ScheduleOutcome::Inconclusive(reason, Some(Box::new(as_uncertain(finding.clone(), None))))))
     }
 
     /// Returns `true` if a run commits several times and reads nothing that the other program changes, so

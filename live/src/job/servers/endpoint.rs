@@ -278,7 +278,7 @@ mod tests {
     #[test]
     fn a_call_counts_again_unless_it_is_idempotent() {
         #[derive(Clone, Debug, PartialEq)]
-        struct Outcome {
+        struct AfterCall {
             effects: usize,
             response: String,
         }
@@ -289,7 +289,7 @@ mod tests {
             let headers =
                 key.map(|key| ("paypal-request-id".to_owned(), key.to_owned())).into_iter().collect();
             let response = effects.apply(Parsed { method, headers, start: "/a".into(), ..Parsed::default() });
-            Outcome { effects: effects.calls.len(), response }
+            AfterCall { effects: effects.calls.len(), response }
         };
         assert_eq!(
             [call("GET", None).effects, call("POST", None).effects, call("POST", None).effects],

@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn every_setting_survives_a_round_trip() {
-        let values = [
+        let values: [&str; Setting::KEYS.len()] = [
             "python3 'a b.py' \"$X\"",
             "post /a {\"n\": 1}",
             "node b.js",
@@ -149,6 +149,8 @@ mod tests {
             "true",
             "localhost:9200",
             "true",
+            "2",
+            "5min",
         ];
         let mut job = Job::default();
         for ((setting, name), value) in Setting::KEYS.into_iter().zip(values) {

@@ -310,7 +310,7 @@ fn a_lease_of_zero_duration() {
     for step in 0..3 {
         let mut story = Story::new();
         let op = story.op(A, F::Acquire, 1);
-        let none = |it| (it == step).then_some(0);
+        let none = |index| (index == step).then_some(0);
         story.record(0, Event::Invoke(Op { ttl_ns: none(0), ..op.clone() }));
         story.record(1, Event::Grant(Tenure { ttl_ns: none(1), ..bare_tenure(1) }));
         story.record(2, Event::Ok(Op { ttl_ns: none(2), ..op }));

@@ -7,14 +7,14 @@ use fencepost_checker::history::*;
 use crate::story::*;
 
 /// The rule, the blame and the violated assumption of a finding.
-pub type Verdict = (u8, Blame, Option<Assumption>);
+pub type BlameRuling = (u8, Blame, Option<Assumption>);
 
 pub const PAUSE: Option<Assumption> = Some(Assumption::BoundedPause);
 pub const DELAY: Option<Assumption> = Some(Assumption::BoundedDelay);
 pub const CLOCK: Option<Assumption> = Some(Assumption::ClockDoesNotJump);
 
 /// *A* believed past its deadline without an excuse.
-pub const OVERSTAYED: Verdict = bug(A, ClientBug::Overstayed);
+pub const OVERSTAYED: BlameRuling = bug(A, ClientBug::Overstayed);
 
 /// The finding caused by a stale write that overwrites another.
 pub const HARM: [FindingKind; 3] =
@@ -34,7 +34,7 @@ pub fn only(analysis: &Analysis, kind: FindingKind) -> &Finding {
 }
 
 /// Returns the rule, blame and assumption of the only finding of a kind.
-pub fn judged(analysis: &Analysis, kind: FindingKind) -> Verdict {
+pub fn judged(analysis: &Analysis, kind: FindingKind) -> BlameRuling {
     let finding = only(analysis, kind);
     (finding.rule, finding.blame, finding.assumption)
 }
@@ -44,12 +44,12 @@ pub fn first(story: &Story, kind: FindingKind) -> Finding {
 }
 
 /// Rule, blame and assumption of the first finding of a kind.
-pub fn verdict(story: &Story, kind: FindingKind) -> Verdict {
+pub fn verdict(story: &Story, kind: FindingKind) -> BlameRuling {
     let finding = first(story, kind);
     (finding.rule, finding.blame, finding.assumption)
 }
 
-pub fn overlap(story: &Story) -> Verdict {
+pub fn overlap(story: &Story) -> BlameRuling {
     verdict(story, FindingKind::Overlap)
 }
 
@@ -66,10 +66,10 @@ pub const fn client(of: WorkerId, bug: ClientBug) -> Blame {
     Blame::ClientBug { of, bug }
 }
 
-pub const fn bug(of: WorkerId, bug: ClientBug) -> Verdict {
+pub const fn bug(of: WorkerId, bug: ClientBug) -> BlameRuling {
     (7, client(of, bug), None)
 }
 
-pub fn holder(assumption: Option<Assumption>) -> Verdict {
+pub fn holder(assumption: Option<Assumption>) -> BlameRuling {
     (8, Blame::Holder, assumption)
 }

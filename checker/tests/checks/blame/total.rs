@@ -167,7 +167,9 @@ fn rules_of_the_contract() -> BTreeSet<u8> {
     let table = contract.split("| # | test in true time").nth(1).expect("it has the table");
     let lines = table.lines().skip(2).take_while(|line| line.starts_with('|'));
     let explained = lines.filter(|line| !line.contains("*unexplained*"));
-    explained.map(|line| line.split('|').nth(1).and_then(|it| it.trim().parse().ok()).expect(line)).collect()
+    explained
+        .map(|line| line.split('|').nth(1).and_then(|cell| cell.trim().parse().ok()).expect(line))
+        .collect()
 }
 
 /// Otherwise the property would be vacuous.

@@ -136,7 +136,8 @@ fn a_service_guarantee_covers_effects_before_its_last_instant() {
 #[test]
 fn a_finding_in_a_ledger_names_the_resource_and_the_debit() {
     let analysis = denied().analyse();
-    let named: Vec<_> = analysis.findings.iter().map(|it| (it.kind, it.resource, it.debit)).collect();
+    let named: Vec<_> =
+        analysis.findings.iter().map(|finding| (finding.kind, finding.resource, finding.debit)).collect();
     assert_eq!(named, [(FindingKind::LostDebit, Some(LEDGER), Some(DebitId(1)))]);
 }
 

@@ -13,7 +13,7 @@ fn measure(story: &Story) -> Availability {
 /// Returns the longest and the open outage, in milliseconds.
 fn outages(story: &Story) -> [Option<(u64, u64)>; 2] {
     let Availability { longest, open, .. } = measure(story);
-    [longest, open].map(|it| it.map(|Outage { from_ns, to_ns, .. }| (from_ns / MS, to_ns / MS)))
+    [longest, open].map(|outage| outage.map(|Outage { from_ns, to_ns, .. }| (from_ns / MS, to_ns / MS)))
 }
 
 fn refuse(story: &mut Story, t: u64) {

@@ -31,7 +31,8 @@ impl World {
     fn sent_acquire_as(&mut self, worker: WorkerId, dice: &mut Dice) -> Op {
         let lock = self.lock(dice);
         // Most grants have a fresh ID, but a worker may reuse its previous one.
-        let known = self.tenancies.iter().rev().find(|it| it.worker == worker && it.lock == lock);
+        let known =
+            self.tenancies.iter().rev().find(|tenancy| tenancy.worker == worker && tenancy.lock == lock);
         let known = known.map(|tenancy| tenancy.hold).filter(|_| dice.rarely(8));
         let hold = known.unwrap_or_else(|| Hold(self.number()));
         let op = Op { lock: Some(lock), hold: Some(hold), ..self.new_op(worker, F::Acquire) };

@@ -59,9 +59,11 @@ impl Log {
         for hold in 0..self.holds {
             let granted_ns = hold * turn_ns + turn_ns / 2 + expired * 30 * SECOND;
             let first = below(self.clients);
-            let idle = (0..self.clients).map(|it| (first + it) % self.clients);
-            let Some(client) = { idle }.find(|it| idle_ns[*it as usize] < granted_ns) else { continue };
-            let fault = self.fault.filter(|it| it.0 == hold).map(|it| it.1);
+            let idle = (0..self.clients).map(|offset| (first + offset) % self.clients);
+            let Some(client) = { idle }.find(|client| idle_ns[*client as usize] < granted_ns) else {
+                continue;
+            };
+            let fault = self.fault.filter(|(faulty_hold, _)| *faulty_hold == hold).map(|(_, fault)| fault);
             let delay = |cause| if fault == Some(cause) { 3 * SECOND } else { 0 };
             let token = 2 * hold + delay(Fault::EarlyToken) / turn_ns * 2 + i64::from(fault.is_some());
             let mut call = |f: F, kind, process, [from_ns, to_ns]: [i64; 2], token: Option<i64>| {
@@ -103,7 +105,7 @@ impl Log {
             }
             idle_ns[client as usize] = answered_ns + 5 * SECOND * i64::from(fault.is_some());
         }
-        events.sort_by_key(|it| it.time_ns);
+        events.sort_by_key(|event| event.time_ns);
         let coarse = |(line, event): (u64, Event)| Event {
             line,
             time_ns: event.time_ns.map(|ns| ns - ns % SECOND),
@@ -169,7 +171,7 @@ fn slow_legal_turns_need_no_search() {
 #[test]
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_one_violation_among_the_turns_is_found() {
-    for log in logs(holds()).filter(|it| it.threads == 1 && !it.has_failures) {
+    for log in logs(holds()).filter(|log| log.threads == 1 && !log.has_failures) {
         let faults = [Fault::LateRelease, Fault::LateRenewal, Fault::EarlyToken];
         for fault in &faults[..2 + usize::from(log.has_tokens)] {
             for hold in [1, log.holds - 5 * log.holds_per_second] {

@@ -33,13 +33,13 @@ fn calls(has_tokens: bool) -> impl Strategy<Value = Vec<Call>> {
         let mut calls = Vec::new();
         for (client, mut from, acquire, renewals, release, names_token) in holds {
             let token = (has_tokens && acquire.1.is_some()).then_some(3 * from + client);
-            let renewals = renewals.into_iter().map(|it| (F::Renew, None, it));
-            let release = release.map(|it| (F::Release, token.filter(|_| names_token), it));
+            let renewals = renewals.into_iter().map(|step| (F::Renew, None, step));
+            let release = release.map(|step| (F::Release, token.filter(|_| names_token), step));
             for (f, token, (gap, latency, ttl)) in
                 [(F::Acquire, token, acquire)].into_iter().chain(renewals).chain(release)
             {
                 from += gap;
-                calls.push(Call { f, client, ttl, token, from, to: latency.map(|it| from + it) });
+                calls.push(Call { f, client, ttl, token, from, to: latency.map(|latency| from + latency) });
             }
         }
         calls.sort_by_key(|call| call.from);
@@ -59,14 +59,14 @@ fn tied_calls(has_tokens: bool) -> impl Strategy<Value = Vec<Call>> {
         let mut calls = Vec::new();
         for (number, (client, from, acquire, renewals, release, names_token)) in (0..).zip(holds) {
             let (client, mut from) = (client % clients, from % seconds);
-            let is_granted = acquire.is_some_and(|it| it.1.is_some());
+            let is_granted = acquire.is_some_and(|(_, latency, _)| latency.is_some());
             let token = (has_tokens && is_granted && number != 6).then_some(8 * from + number);
-            let renewals = renewals.into_iter().map(|it| (F::Renew, None, it));
-            let release = release.map(|it| (F::Release, token.filter(|_| names_token), it));
-            let acquire = acquire.map(|it| (F::Acquire, token, it));
+            let renewals = renewals.into_iter().map(|step| (F::Renew, None, step));
+            let release = release.map(|step| (F::Release, token.filter(|_| names_token), step));
+            let acquire = acquire.map(|step| (F::Acquire, token, step));
             for (f, token, (gap, latency, ttl)) in acquire.into_iter().chain(renewals).chain(release) {
                 from += gap;
-                calls.push(Call { f, client, ttl, token, from, to: latency.map(|it| from + it) });
+                calls.push(Call { f, client, ttl, token, from, to: latency.map(|latency| from + latency) });
             }
         }
         calls.truncate(14);
@@ -106,7 +106,7 @@ struct Server {
 impl Server {
     fn execute(self, call: &Call, start: LeaseStart) -> Option<Server> {
         let holds = self.holder.is_some_and(|(client, token)| {
-            client == call.client && call.token.is_none_or(|it| Some(it) == token)
+            client == call.client && call.token.is_none_or(|named| Some(named) == token)
         });
         let waited = if start == LeaseStart::Grant { 0 } else { self.clock - call.from };
         match call.f {

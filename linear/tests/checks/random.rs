@@ -53,7 +53,7 @@ pub fn events(drafts: &[Draft], say: Say) -> Vec<Event> {
     let mut all = Vec::new();
     let (mut free_at, mut process) = ([0; 4], [0, 1, 2, 3]);
     let mut ordered: Vec<&Draft> = drafts.iter().collect();
-    ordered.sort_by_key(|it| it.begins);
+    ordered.sort_by_key(|draft| draft.begins);
     for draft in ordered {
         let begins = draft.begins.max(free_at[draft.client]);
         let ends = begins + draft.lasts;
@@ -142,7 +142,7 @@ fn overlapping_strings(draft: &Draft) -> (F, Value, Value) {
 }
 
 fn set(draft: &Draft) -> (F, Value, Value) {
-    let seen = (0..3).filter(|it| ((draft.one + 3 * draft.other) >> it) & 1 == 1).map(Value::Int).collect();
+    let seen = (0..3).filter(|bit| ((draft.one + 3 * draft.other) >> bit) & 1 == 1).map(Value::Int).collect();
     if draft.f == 0 {
         (F::Read, Value::Nil, Value::List(seen))
     } else {
@@ -167,7 +167,7 @@ pub fn lock(draft: &Draft) -> (F, Value, Value) {
 pub fn polite(drafts: &[Draft]) -> Vec<Draft> {
     let mut has_it = [false; 4];
     let mut all: Vec<Draft> = drafts.to_vec();
-    all.sort_by_key(|it| it.begins);
+    all.sort_by_key(|draft| draft.begins);
     for draft in &mut all {
         if has_it[draft.client] && (draft.f, draft.other) == (2, 0) {
             continue;
@@ -191,7 +191,7 @@ fn monitors_agree(rules: Locks, drafts: &[Draft]) -> Result<(), TestCaseError> {
         verdict => {
             let text: Vec<String> = events
                 .iter()
-                .map(|it| format!("{} {} {:?} {}", it.process, it.f.name(), it.kind, it.value))
+                .map(|event| format!("{} {} {:?} {}", event.process, event.f.name(), event.kind, event.value))
                 .collect();
             prop_assert_eq!(
                 verdict == Verdict::Linearizable,

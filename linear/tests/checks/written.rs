@@ -37,7 +37,9 @@ fn event() -> impl Strategy<Value = Event> {
     let process = prop_oneof![9 => any::<i64>().prop_map(Process::Client), 1 => Just(Process::Nemesis)];
     let kind = prop_oneof![Just(Kind::Invoke), Just(Kind::Ok), Just(Kind::Fail), Just(Kind::Info)];
     let rare = || {
-        option::of(value().prop_filter("nothing is not written", |it| *it != Value::Nil).prop_map(Box::new))
+        option::of(
+            value().prop_filter("nothing is not written", |value| *value != Value::Nil).prop_map(Box::new),
+        )
     };
     (process, kind, "[a-z-]{1,8}", value(), rare(), rare(), option::of(any::<i64>())).prop_map(
         |(process, kind, f, value, key, error, time_ns)| Event {

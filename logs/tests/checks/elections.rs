@@ -11,8 +11,9 @@ fn after_failed_renewal(others: &[(u32, &str)]) -> Report {
         (20, 7, "failed to renew lease ns/x: timed out waiting for the condition"),
         (25, 8, "successfully acquired lease ns/x"),
     ];
-    let mut lines = Vec::from_iter(election.into_iter().chain(others.iter().map(|it| (it.0, 7, it.1))));
-    lines.sort_by_key(|it| it.0);
+    let others = others.iter().map(|&(second, message)| (second, 7, message));
+    let mut lines = Vec::from_iter(election.into_iter().chain(others));
+    lines.sort_by_key(|(second, ..)| *second);
     let line = |(second, pid, message)| format!("I0304 09:00:{second:02}.000000 {pid} l.go:1] {message}\n");
     report(lines.into_iter().map(line).collect::<String>())
 }
@@ -183,7 +184,7 @@ fn a_second_logger_ends_a_hold_at_the_time_of_the_collector() {
             ("a", (lost, zap)),
             ("b", klog(25, "successfully acquired lease ns/x")),
         ];
-        lines.sort_by_key(|it| it.1.0);
+        lines.sort_by_key(|(_, (second, _))| *second);
         let line =
             |(pod, (second, text))| format!("[pod/{pod}/m] 2025-03-04T09:00:{second:02}.000000000Z {text}\n");
         report(lines.map(line).concat())

@@ -28,12 +28,12 @@ fn spreadsheet_dialects_give_the_same_result() {
         epoch,
     ];
     let encoded = [
-        HOLDS.chars().map(|it| it as u8).collect(),
+        HOLDS.chars().map(|character| character as u8).collect(),
         HOLDS.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         format!("\u{feff}{HOLDS}").encode_utf16().flat_map(u16::to_be_bytes).collect(),
     ];
     for bytes in texts.map(String::into_bytes).into_iter().chain(encoded) {
-        let found = try_check(&bytes, |_| {}).map(|it| overlaps(&it).concat());
+        let found = try_check(&bytes, |_| {}).map(|report| overlaps(&report).concat());
         assert_eq!(found.as_deref(), Ok("é b 3500"), "{}", String::from_utf8_lossy(&bytes));
     }
 }
@@ -94,7 +94,7 @@ fn damaged_or_ambiguous_cells_are_refused_with_their_line() {
 fn other_column_names_can_be_given() {
     let text = HOLDS.replace("end", "Until When");
     assert_refused(&text, "--field end=NAME");
-    let with = |name: &str| try_check(&text, |it| it.fields = vec![(Field::End, name.to_owned())]);
+    let with = |name: &str| try_check(&text, |options| options.fields = vec![(Field::End, name.to_owned())]);
     assert_eq!(overlaps(&with("until_when").unwrap()), ["é b 3500"]);
     assert!(with("untl").unwrap_err().contains("--field end=untl"));
 }

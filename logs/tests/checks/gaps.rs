@@ -50,7 +50,7 @@ fn distorted(
     overlaps: bool,
     distortions: &[Distortion],
 ) -> Option<Report> {
-    let has = |it| distortions.contains(&it);
+    let has = |distortion| distortions.contains(&distortion);
     let (older, newer) = (hosts[at], (hosts[at] + 1) % 3);
     let mut holds: Vec<_> =
         hosts.iter().enumerate().map(|(n, host)| (*host, 100 * n, 100 * n + 40)).collect();
@@ -96,14 +96,15 @@ fn distorted(
         format!("{time},web-{name},{pid},io-{thread},{f},{lock}\n")
     };
     let file = |only: Option<usize>| {
-        let rows = rows
-            .iter()
-            .filter(|it| only.is_none_or(|host| it.1 == host && !(has(EmptyHostFile) && host == newer)));
+        let is_in_file =
+            |writer: usize| only.is_none_or(|host| writer == host && !(has(EmptyHostFile) && host == newer));
+        let rows = rows.iter().filter(|(_, writer, ..)| is_in_file(*writer));
         format!("time,host,pid,thread,event,lock\n{}", rows.map(row).collect::<String>())
     };
     let files =
         if has(FilePerHost) || has(EmptyHostFile) { [0, 1, 2].map(Some).to_vec() } else { vec![None] };
-    let sources: Vec<_> = files.into_iter().map(|it| Source::bytes(&format!("{it:?}"), file(it))).collect();
+    let sources: Vec<_> =
+        files.into_iter().map(|host| Source::bytes(&format!("{host:?}"), file(host))).collect();
     let mut options = Options::default();
     options.ttl_ns = has(Lease).then_some(10_000_000_000);
     options.allowed.extend((has(Reentrant) && !has(NoHostColumn)).then_some(Gap::Reentry));
@@ -116,7 +117,7 @@ fn distorted(
 
 fn log() -> impl Strategy<Value = (Vec<usize>, usize, usize)> {
     let hosts = proptest::collection::vec(0..3_usize, 0..6)
-        .prop_map(|it| [vec![0, 1, 2], it].concat())
+        .prop_map(|extra| [vec![0, 1, 2], extra].concat())
         .prop_shuffle();
     (hosts, 0..3_usize, prop_oneof![Just(30), Just(55)])
 }
@@ -163,8 +164,8 @@ fn each_gap_names_the_flag_that_settles_it() {
         ("1,a,acquired\n2,a,released\n3,c,took the lock over\n5,b,acquired", Gap::UnreadLines),
     ] {
         let check = |allowed: &[Gap]| {
-            try_check(format!("{HEADER}{rows}"), |it| {
-                (it.allowed, it.ttl_ns) = (allowed.to_vec(), Some(10_000_000_000))
+            try_check(format!("{HEADER}{rows}"), |options| {
+                (options.allowed, options.ttl_ns) = (allowed.to_vec(), Some(10_000_000_000))
             })
             .unwrap()
         };
@@ -181,7 +182,9 @@ fn each_gap_names_the_flag_that_settles_it() {
 fn a_log_may_start_and_end_during_a_hold() {
     let clean =
         "1,a,renewed\n2,a,released\n3,b,acquired\n4,b,released\n5,a,acquired\n6,a,acquired\n7,a,released";
-    assert!(passes(&try_check(format!("{HEADER}{clean}"), |it| it.allowed = vec![Gap::Reentry]).unwrap()));
+    assert!(passes(
+        &try_check(format!("{HEADER}{clean}"), |options| options.allowed = vec![Gap::Reentry]).unwrap()
+    ));
     assert_eq!(
         overlaps(&report(format!("{HEADER}1,a,renewed\n2,b,acquired\n3,a,released\n4,b,released"))),
         ["a b 1000"]
@@ -191,7 +194,9 @@ fn a_log_may_start_and_end_during_a_hold() {
 #[test]
 fn lines_that_overlap_within_one_timestamp_are_a_possible_double_holder() {
     let text = format!("{HEADER}1,a,acquired\n2,b,acquired\n2,a,released\n3,b,released");
-    let check = |order| try_check(&text, |it| (it.order, it.ttl_ns) = (order, Some(10_000_000_000))).unwrap();
+    let check = |order| {
+        try_check(&text, |options| (options.order, options.ttl_ns) = (order, Some(10_000_000_000))).unwrap()
+    };
     assert_eq!(check(None).count("double_holders"), Some(0..=1));
     assert!(passes(&check(Some(fencepost_logs::Order::Time))));
 }

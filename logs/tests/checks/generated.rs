@@ -39,7 +39,7 @@ impl History {
     }
 
     fn is_whole(&self) -> bool {
-        self.holds.iter().all(|it| self.shows(it.from) && self.shows(it.until))
+        self.holds.iter().all(|hold| self.shows(hold.from) && self.shows(hold.until))
     }
 
     /// Returns each hold with another that begins during it.
@@ -76,7 +76,7 @@ fn history() -> impl Strategy<Value = History> {
                     Hold { host, thread, lock: lock / 7 * usize::from(index > 1), from, until: from + length }
                 })
                 .collect();
-            let mut times: Vec<i64> = holds.iter().flat_map(|it| [it.from, it.until]).collect();
+            let mut times: Vec<i64> = holds.iter().flat_map(|hold| [hold.from, hold.until]).collect();
             times.sort_unstable();
             History { head: times[head] - 100, tail: times[times.len() - 1 - tail] + 100, holds }
         },
@@ -84,18 +84,20 @@ fn history() -> impl Strategy<Value = History> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Outcome {
+enum CheckConclusion {
     Passes,
     Fails,
     /// The result is unknown, or the log is refused.
     Undecided,
 }
 
-fn outcome(result: &Result<Report, String>) -> Outcome {
+fn outcome(result: &Result<Report, String>) -> CheckConclusion {
     match result {
-        Ok(report) if passes(report) => Outcome::Passes,
-        Ok(report) if report.double_holders() > 0 || report.status() == Status::Illegal => Outcome::Fails,
-        _ => Outcome::Undecided,
+        Ok(report) if passes(report) => CheckConclusion::Passes,
+        Ok(report) if report.double_holders() > 0 || report.status() == Status::Illegal => {
+            CheckConclusion::Fails
+        }
+        _ => CheckConclusion::Undecided,
     }
 }
 
@@ -109,7 +111,7 @@ struct Log {
 }
 
 fn holds_for<S: Strategy>(name: &str, cases: u32, logs: S, render: impl Fn(&S::Value) -> (&History, Log)) {
-    let tally = RefCell::new(BTreeMap::<(&str, Outcome), u32>::new());
+    let tally = RefCell::new(BTreeMap::<(&str, CheckConclusion), u32>::new());
     let config = ProptestConfig {
         cases,
         failure_persistence: None,
@@ -119,25 +121,27 @@ fn holds_for<S: Strategy>(name: &str, cases: u32, logs: S, render: impl Fn(&S::V
     let result = TestRunner::new(config).run(&logs, |case| {
         let (history, log) = render(&case);
         let sources: Vec<_> =
-            log.files.iter().enumerate().map(|(n, it)| Source::bytes(&format!("{n}.log"), it)).collect();
-        let result = check(&sources, &log.options).map_err(|it| it.to_string());
+            log.files.iter().enumerate().map(|(n, text)| Source::bytes(&format!("{n}.log"), text)).collect();
+        let result = check(&sources, &log.options).map_err(|error| error.to_string());
         let (outcome, is_clean) = (outcome(&result), history.overlaps().next().is_none());
         let is_right = match outcome {
-            Outcome::Passes => !log.shows_overlap,
-            Outcome::Fails => !is_clean,
-            Outcome::Undecided => !log.is_ordinary,
+            CheckConclusion::Passes => !log.shows_overlap,
+            CheckConclusion::Fails => !is_clean,
+            CheckConclusion::Undecided => !log.is_ordinary,
         };
-        let summary = result.map(|it| (it.status(), it.count("double_holders"), it.blind_spots));
+        let summary =
+            result.map(|report| (report.status(), report.count("double_holders"), report.blind_spots));
         prop_assert!(is_right, "{outcome:?}: {summary:?}\n{}", log.files.join("--\n"));
         let class = [
             (is_clean && log.is_ordinary, "clean and ordinary"),
             (is_clean, "clean"),
             (log.shows_overlap, "overlapping"),
         ];
-        class
-            .iter()
-            .filter(|it| it.0)
-            .for_each(|it| *tally.borrow_mut().entry((it.1, outcome)).or_default() += 1);
+        for (applies, label) in class {
+            if applies {
+                *tally.borrow_mut().entry((label, outcome)).or_default() += 1;
+            }
+        }
         Ok(())
     });
     if let Err(TestError::Fail(reason, _) | TestError::Abort(reason)) = result {
@@ -149,8 +153,8 @@ fn holds_for<S: Strategy>(name: &str, cases: u32, logs: S, render: impl Fn(&S::V
         println!("{name}: {tally:?}");
     }
     // Refusing everything would satisfy both properties.
-    for class in [("clean and ordinary", Outcome::Passes), ("overlapping", Outcome::Fails)] {
-        assert!(tally.get(&class).is_some_and(|it| *it > cases / 40), "{tally:?}");
+    for class in [("clean and ordinary", CheckConclusion::Passes), ("overlapping", CheckConclusion::Fails)] {
+        assert!(tally.get(&class).is_some_and(|count| *count > cases / 40), "{tally:?}");
     }
 }
 

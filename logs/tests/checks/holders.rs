@@ -6,8 +6,10 @@ use crate::{overlaps, report, try_check};
 
 /// Checks operations with a lease of 2 s. Each line has a process, a function, a start, an end, a type and a value.
 fn leased(lines: &str) -> Report {
-    try_check(format!("process;f;start_s;end_s;type;value\n{lines}"), |it| it.ttl_ns = Some(2_000_000_000))
-        .unwrap()
+    try_check(format!("process;f;start_s;end_s;type;value\n{lines}"), |options| {
+        options.ttl_ns = Some(2_000_000_000)
+    })
+    .unwrap()
 }
 
 const TAKEOVER: &str = "a;acquire;0;1;ok;\nb;acquire;4;5;ok;\nb;release;9;10;ok;\n";
@@ -39,7 +41,7 @@ fn a_write_is_stale_if_it_follows_the_next_grant() {
     ] {
         let report = leased(&format!("{TAKEOVER}a;write;{write};1"));
         assert_eq!(
-            ["stale_accepted", "stale_rejected"].map(|it| report.count(it).unwrap()),
+            ["stale_accepted", "stale_rejected"].map(|name| report.count(name).unwrap()),
             [accepted, rejected]
         );
     }
@@ -54,7 +56,7 @@ fn debits_are_judged_by_the_last_read() {
         ("1;2;ok;{:balance 100 :debits []}", 0..=2, 1..=3),
     ] {
         let report = leased(&format!("{TAKEOVER}{debits}\nc;read;{read}"));
-        assert_eq!(["lost_debits", "double_debits"].map(|it| report.count(it).unwrap()), [lost, double]);
+        assert_eq!(["lost_debits", "double_debits"].map(|name| report.count(name).unwrap()), [lost, double]);
         assert_eq!(report.status(), Status::Illegal);
     }
 }
@@ -71,7 +73,7 @@ fn clock_skew_separates_definite_overlaps_from_possible_ones() {
         ("b,1800,3000", Status::Illegal, 1..=1),
     ] {
         let text = format!("owner,start_ms,end_ms\na,1000,2000\n{second}");
-        let report = try_check(text, |it| it.clock_skew_ns = Some(100_000_000)).unwrap();
+        let report = try_check(text, |options| options.clock_skew_ns = Some(100_000_000)).unwrap();
         assert_eq!((report.status(), report.count("double_holders")), (status, Some(count)), "{second}");
     }
 }
@@ -87,9 +89,10 @@ fn holds_conflict_exactly_if_their_intervals_overlap() {
         let rows =
             [("a", a), ("b", b), ("c", c)].map(|(owner, (start, end))| format!("{owner},{start},{end}\n"));
         for (permits, expected) in [(1, pairs.contains(&true)), (2, !pairs.contains(&false))] {
-            let report =
-                try_check(format!("owner,start,end\n{}", rows.concat()), |it| it.permits = Some(permits))
-                    .unwrap();
+            let report = try_check(format!("owner,start,end\n{}", rows.concat()), |options| {
+                options.permits = Some(permits)
+            })
+            .unwrap();
             assert_eq!(
                 [report.status() == Status::Illegal, report.double_holders() > 0],
                 [expected; 2],
@@ -120,5 +123,10 @@ fn two_holds_of_one_owner_can_overlap() {
 #[test]
 fn lock_names_that_look_alike_are_listed_first() {
     let report = report("owner,start,end,lock\na,1,2,orders\nb,3,9,Orders.\nc,1,2,jobs");
-    assert!(report.assumptions.iter().any(|it| it.text.ends_with(r#""Orders.", "orders", "jobs""#)));
+    assert!(
+        report
+            .assumptions
+            .iter()
+            .any(|assumption| assumption.text.ends_with(r#""Orders.", "orders", "jobs""#))
+    );
 }

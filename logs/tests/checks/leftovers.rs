@@ -20,15 +20,18 @@ fn a_date_that_is_not_read_must_be_the_same_throughout() {
     ] {
         let times =
             |last| [(first, "10:00:00"), (first, "11:00:00"), (first, "11:00:09"), (last, "11:00:05")];
-        let log =
-            |last| nested(times(last).map(|(day, time)| format!("{day} {time}")).each_ref().map(|it| &**it));
+        let log = |last| {
+            nested(times(last).map(|(day, time)| format!("{day} {time}")).each_ref().map(String::as_str))
+        };
         let error = application(&log(second), |_| {}).unwrap_err();
         assert!(error.contains("line 4") && error.contains("--time-format"), "{error}");
         if !layout.contains("März") {
-            let read = application(&log(second), |it| it.time_format = Some(layout.to_owned())).unwrap();
+            let read =
+                application(&log(second), |options| options.time_format = Some(layout.to_owned())).unwrap();
             assert_eq!(overlaps(&read), ["a b 9000"], "{layout}");
         }
-        let same_day = application(&log(first), |it| it.order = Some(fencepost_logs::Order::Time)).unwrap();
+        let same_day =
+            application(&log(first), |options| options.order = Some(fencepost_logs::Order::Time)).unwrap();
         assert_eq!(overlaps(&same_day), ["a b 5000"], "{layout}");
     }
 }
@@ -44,7 +47,7 @@ fn a_date_or_a_zone_may_have_a_column_of_its_own() {
     }
     let days = dates.replace("2025-03-04", "04/03/2025").replace("2025-03-05", "05/03/2025");
     assert!(try_check(&days, |_| {}).unwrap_err().contains("line 5: `05/03/2025` may be the date"));
-    let read = try_check(&days, |it| it.time_format = Some("%d/%m/%Y %T".to_owned())).unwrap();
+    let read = try_check(&days, |options| options.time_format = Some("%d/%m/%Y %T".to_owned())).unwrap();
     assert_eq!(overlaps(&read), ["a b 9000"]);
 }
 
@@ -52,7 +55,7 @@ fn a_date_or_a_zone_may_have_a_column_of_its_own() {
 fn an_unknown_zone_must_be_the_same_throughout() {
     let log = |other: &str| {
         let times = [("10:00:00", "CAT"), ("10:00:40", other), ("10:00:49", other), ("10:01:00", "CAT")];
-        nested(times.map(|(time, zone)| format!("2025-03-04 {time} {zone}")).each_ref().map(|it| &**it))
+        nested(times.map(|(time, zone)| format!("2025-03-04 {time} {zone}")).each_ref().map(String::as_str))
     };
     assert_eq!(overlaps(&application(&log("CAT"), |_| {}).unwrap()), ["a b 9000"]);
     assert!(application(&log("WAT"), |_| {}).unwrap_err().contains("`WAT` may be the time zone"));
@@ -92,13 +95,14 @@ fn a_word_that_may_tell_clients_apart_prevents_a_pass() {
     let advice = "Pass --field process=thread+word1 if these are two clients";
     assert!(!passes(&doubted) && doubted.blind_spots.concat().contains(advice), "{:?}", doubted.blind_spots);
     let apart =
-        application(&log, |it| it.fields = vec![(Field::Process, "word1+thread".to_owned())]).unwrap();
+        application(&log, |options| options.fields = vec![(Field::Process, "word1+thread".to_owned())])
+            .unwrap();
     assert!(
         apart.blind_spots.concat().contains("blue/t2 logged a release of x on line 4"),
         "{:?}",
         apart.blind_spots
     );
-    assert!(passes(&application(&log, |it| it.allowed = vec![Gap::Handovers]).unwrap()));
+    assert!(passes(&application(&log, |options| options.allowed = vec![Gap::Handovers]).unwrap()));
 }
 
 #[test]
@@ -127,7 +131,8 @@ fn words_that_describe_the_line_do_not_prevent_a_pass() {
 fn a_word_of_the_message_may_name_the_lock() {
     let log = "09:00:00 [a] Took mail\n09:00:01 [b] Took export\n09:00:02 [a] Freed mail\n09:00:03 [b] Freed export";
     let error =
-        try_check(log, |it| it.patterns = vec!["(?<acquire>Took)|(?<release>Freed)".to_owned()]).unwrap_err();
+        try_check(log, |options| options.patterns = vec!["(?<acquire>Took)|(?<release>Freed)".to_owned()])
+            .unwrap_err();
     assert!(error.contains("--field lock=rest: ok"), "{error}");
 }
 
@@ -149,7 +154,7 @@ fn a_pattern_captures_only_a_word_that_is_marked_as_the_name() {
         let error = try_check(format!("09:00:00 [a] {message}\n"), |_| {}).unwrap_err();
         let pattern = error.split("--pattern '").nth(1).unwrap().split('\'').next().unwrap();
         let found = regex::Regex::new(pattern).unwrap().captures(message).unwrap();
-        assert_eq!(found.name("lock").map(|it| it.as_str()), name, "{pattern}");
+        assert_eq!(found.name("lock").map(|group| group.as_str()), name, "{pattern}");
     }
 }
 
@@ -161,7 +166,9 @@ fn a_suggested_column_is_quoted_for_the_shell() {
     let name = "job s $(name)  really";
     assert!(error.contains(&format!("--field lock='{name}': ok")), "{error}");
     assert_eq!(
-        try_check(&table, |it| it.fields = vec![(Field::Lock, name.to_owned())]).unwrap().double_holders(),
+        try_check(&table, |options| options.fields = vec![(Field::Lock, name.to_owned())])
+            .unwrap()
+            .double_holders(),
         0
     );
 }
@@ -179,7 +186,8 @@ fn a_second_timestamp_must_lead_to_the_same_verdict() {
     });
     let error = application(&framed.concat(), |_| {}).unwrap_err();
     assert!(error.contains("--time-source collector: ok\n"), "{error}");
-    let own = application(&framed.concat(), |it| it.time_source = Some(TimeSource::Program)).unwrap();
+    let own =
+        application(&framed.concat(), |options| options.time_source = Some(TimeSource::Program)).unwrap();
     assert_eq!(overlaps(&own), ["a/app b/app 4000"]);
     let rows = events.map(|(late, own, host, event)| {
         format!(
@@ -199,7 +207,7 @@ fn a_name_that_includes_another_prevents_a_pass() {
             "time_s;host;event;lock\n1;x;acquired;a\n2;y;acquired;{name}\n3;x;released;a\n4;y;released;{name}\n5;y;acquired;a"
         );
         assert_eq!(passes(&report(&log)), !is_gap, "{name}");
-        assert!(passes(&try_check(&log, |it| it.lock_names = Some(LockNames::Exact)).unwrap()));
+        assert!(passes(&try_check(&log, |options| options.lock_names = Some(LockNames::Exact)).unwrap()));
     }
 }
 
@@ -239,8 +247,11 @@ fn zones_that_are_named_at_start_up_prevent_a_pass() {
     };
     let doubted = checked("Europe/Berlin", |_| {});
     assert!(!passes(&doubted) && doubted.blind_spots[0].contains("--zone"), "{:?}", doubted.blind_spots);
-    assert_eq!(checked("Europe/Berlin", |it| it.zones = vec![("b".to_owned(), 3_600)]).double_holders(), 1);
-    assert!(passes(&checked("Europe/Berlin", |it| it.allowed = vec![Gap::Zones])));
+    assert_eq!(
+        checked("Europe/Berlin", |options| options.zones = vec![("b".to_owned(), 3_600)]).double_holders(),
+        1
+    );
+    assert!(passes(&checked("Europe/Berlin", |options| options.allowed = vec![Gap::Zones])));
     assert!(passes(&checked("Etc/UTC", |_| {})));
 }
 
@@ -285,9 +296,10 @@ fn one_lost_line_does_not_rule_out_a_second_client() {
         events.extend([("red", "t", "Obtained"), ("blue", "t", "Dropped"), ("blue", "t", "Obtained")]);
         events.extend((round != 3).then_some(("red", "t", "Dropped")));
     }
-    let report =
-        application(&with_origins(&events), |it| it.allowed = vec![Gap::Reentry, Gap::UnreleasedHolds])
-            .unwrap();
+    let report = application(&with_origins(&events), |options| {
+        options.allowed = vec![Gap::Reentry, Gap::UnreleasedHolds]
+    })
+    .unwrap();
     assert!(report.blind_spots.concat().contains("--allow handovers"), "{:?}", report.blind_spots);
 }
 
@@ -354,13 +366,15 @@ fn the_words_after_the_name_may_belong_to_it() {
         let error = application(&log(words), |_| {}).unwrap_err();
         assert!(error.contains("--field lock=lock+rest: ok"), "{error}");
     }
-    let apart = application(&log(["17", "18"]), |it| it.fields = vec![(Field::Lock, "lock+rest".to_owned())]);
+    let apart = application(&log(["17", "18"]), |options| {
+        options.fields = vec![(Field::Lock, "lock+rest".to_owned())]
+    });
     assert_eq!(apart.unwrap().double_holders(), 0);
     for words in [["17", "17"], ["by a", "by b"], ["(req-1)", "(req-2)"], ["request=1", "request=2"]] {
         assert_eq!(application(&log(words), |_| {}).unwrap().double_holders(), 1, "{words:?}");
     }
     let nameless = vec!["(?:(?<acquire>Obtained)|(?<release>Dropped)) lock".to_owned()];
-    let error = try_check(log(["17", "18"]), |it| it.patterns = nameless.clone()).unwrap_err();
+    let error = try_check(log(["17", "18"]), |options| options.patterns = nameless.clone()).unwrap_err();
     assert!(error.contains("--field lock=rest: ok"), "{error}");
 }
 

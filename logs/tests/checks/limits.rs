@@ -62,7 +62,7 @@ fn streaming_misses_nothing_that_appears_late() {
     let inner = |from| operation(8, "acquire", from) + &operation(8, "release", from + 1);
     let overlap =
         holds(500) + &operation(7, "acquire", 3_000) + &inner(3_001) + &operation(7, "release", 3_009);
-    let streamed = try_check(&overlap, |it| it.budget.memory = 600_000).unwrap();
+    let streamed = try_check(&overlap, |options| options.budget.memory = 600_000).unwrap();
     assert_eq!((streamed.status(), &*overlaps(&streamed).concat()), (Status::Illegal, "7 8 1000"));
     assert_refused(holds(500) + &inner(1), "--order time: illegal");
     assert_refused(holds(500) + &inner(3_000).replace('}', ",\"ttl\":\"1s\"}"), "missing lease duration");
@@ -73,8 +73,11 @@ fn streaming_misses_nothing_that_appears_late() {
 fn the_budget_also_limits_an_easy_search() {
     let text = "1 :invoke :write 1\n1 :ok :write 1\n".repeat(3_000);
     assert_eq!(report(&text).status(), Status::Ok);
-    assert_eq!(try_check(&text, |it| it.budget.time = Duration::ZERO).unwrap().status(), Status::Unknown);
-    assert!(try_check(&text, |it| it.budget.memory = 1 << 20).unwrap_err().contains("--memory"));
+    assert_eq!(
+        try_check(&text, |options| options.budget.time = Duration::ZERO).unwrap().status(),
+        Status::Unknown
+    );
+    assert!(try_check(&text, |options| options.budget.memory = 1 << 20).unwrap_err().contains("--memory"));
 }
 
 #[test]
@@ -88,8 +91,8 @@ fn monitor_output_is_held_within_the_memory_limit() {
             "1741078799.000000 [0 a:1] \"SET\" \"k\" \"v\" \"NX\"\n{}",
             (0..3_000).map(line).collect::<String>()
         );
-        let error = try_check(&text, |it| it.budget.memory = 1 << 20).unwrap_err();
+        let error = try_check(&text, |options| options.budget.memory = 1 << 20).unwrap_err();
         assert!(error.contains("--memory"), "{command}: {error}");
-        assert!(try_check(&text, |it| it.budget.memory = 4 << 20).is_ok(), "{command}");
+        assert!(try_check(&text, |options| options.budget.memory = 4 << 20).is_ok(), "{command}");
     }
 }

@@ -39,7 +39,7 @@ fn assert_refused(text: impl AsRef<[u8]>, words: &str) {
 
 /// Returns `true` if `--require double_holders=0` would pass.
 fn passes(report: &Report) -> bool {
-    let is_shared = report.holders.as_ref().is_some_and(|it| it.is_shared);
+    let is_shared = report.holders.as_ref().is_some_and(|holders| holders.is_shared);
     report.status() == Status::Ok
         && report.count("double_holders") == Some(0..=0)
         && is_shared
@@ -48,10 +48,10 @@ fn passes(report: &Report) -> bool {
 
 /// Checks a text in which `Obtained lock NAME` and `Dropped lock NAME` are the operations, and leases last 30 s.
 fn application(text: &str, configure: impl Fn(&mut Options)) -> Result<Report, String> {
-    try_check(text, |it| {
-        it.patterns = vec![r"(?:(?<acquire>Obtained)|(?<release>Dropped)) lock (?<lock>\w+)".to_owned()];
-        it.ttl_ns = Some(30_000_000_000);
-        configure(it);
+    try_check(text, |options| {
+        options.patterns = vec![r"(?:(?<acquire>Obtained)|(?<release>Dropped)) lock (?<lock>\w+)".to_owned()];
+        options.ttl_ns = Some(30_000_000_000);
+        configure(options);
     })
 }
 
@@ -62,8 +62,9 @@ fn overlaps(report: &Report) -> Vec<String> {
     holders
         .overlaps
         .iter()
-        .map(|it| {
-            format!("{} {} {}", client(it.older), client(it.newer), it.duration_ns.unwrap() / 1_000_000)
+        .map(|overlap| {
+            let duration_ms = overlap.duration_ns.unwrap() / 1_000_000;
+            format!("{} {} {}", client(overlap.older), client(overlap.newer), duration_ms)
         })
         .collect()
 }

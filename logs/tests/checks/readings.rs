@@ -36,7 +36,7 @@ fn a_unit_must_be_given_where_it_decides() {
     let relative = "owner,start,end,ttl\na,1000,,10s\nb,60000,,10s";
     assert_refused(relative, "--time-unit ns: illegal\n  --time-unit ms: ok");
     assert_eq!(
-        try_check(relative, |it| it.time_unit = Some(Unit::Milliseconds)).unwrap().status(),
+        try_check(relative, |options| options.time_unit = Some(Unit::Milliseconds)).unwrap().status(),
         Status::Ok
     );
     let bare = "owner,start,end,ttl\na,1741078801000,,30\nb,1741078803000,,30";
@@ -51,7 +51,8 @@ fn pairs_are_keys_only_if_the_history_shows_it() {
                 1 :invoke :read nil\n1 :ok :read [0 1]";
     assert_refused(text, "--no-by-key: illegal\n  --by-key: ok");
     assert_eq!(report(text.replace("nil", "[0 nil]")).status(), Status::Ok);
-    let cas = try_check("1 :invoke :cas [0 1]\n1 :ok :cas [0 1]", |it| it.initial = Some(Value::Int(0)));
+    let cas =
+        try_check("1 :invoke :cas [0 1]\n1 :ok :cas [0 1]", |options| options.initial = Some(Value::Int(0)));
     assert_eq!(cas.unwrap().status(), Status::Ok);
 }
 
@@ -61,9 +62,9 @@ fn every_lock_and_set_model_honours_the_key() {
     {
         for (key, status) in [("y", Status::Ok), ("x", Status::Illegal)] {
             let text = format!("owner,start_s,end_s,key,lock,token,ttl\na,1,9,x,l,1,1m\nb,3,6,{key},l,2,1m");
-            let report = try_check(text, |it| {
-                it.model = Some(model.to_owned());
-                it.fields.push((Field::Key, "key".to_owned()));
+            let report = try_check(text, |options| {
+                options.model = Some(model.to_owned());
+                options.fields.push((Field::Key, "key".to_owned()));
             });
             assert_eq!(report.unwrap().status(), status, "{model}");
         }
@@ -76,7 +77,10 @@ fn every_lock_and_set_model_honours_the_key() {
 fn strict_nil_reads_apply_to_transactions() {
     for (key, status) in [("x", Status::Illegal), ("y", Status::Ok)] {
         let text = format!("process,f,value,start,end\n1,txn,[[:w :x 1]],0,1\n1,txn,[[:r :{key} nil]],2,3");
-        assert_eq!(try_check(&text, |it| it.strict_nil_reads = Some(true)).unwrap().status(), status);
+        assert_eq!(
+            try_check(&text, |options| options.strict_nil_reads = Some(true)).unwrap().status(),
+            status
+        );
         assert_eq!(report(&text).notes.len(), usize::from(status == Status::Illegal));
     }
 }

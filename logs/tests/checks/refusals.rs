@@ -21,7 +21,10 @@ fn a_pattern_does_not_take_a_refusal_for_a_grant() {
             (4, "b", "lock x released"),
         ]);
         let pattern = r"lock (?<lock>\w+) .*?(?:(?<acquire>acquired)|(?<release>released))";
-        assert!(passes(&try_check(log, |it| it.patterns = vec![pattern.to_owned()]).unwrap()), "{refusal}");
+        assert!(
+            passes(&try_check(log, |options| options.patterns = vec![pattern.to_owned()]).unwrap()),
+            "{refusal}"
+        );
     }
 }
 
@@ -36,7 +39,7 @@ fn a_grant_that_another_field_may_deny_is_neither_a_second_holder_nor_a_pass() {
             (3, "c", "Obtained lock x"),
             (4, "c", "Dropped lock x"),
         ];
-        application(&lines(&events), |it| it.allowed = allowed.to_vec()).unwrap()
+        application(&lines(&events), |options| options.allowed = allowed.to_vec()).unwrap()
     };
     let other_gaps = [
         Gap::EmptyFiles,
@@ -94,9 +97,11 @@ fn a_grant_that_another_field_may_deny_is_neither_a_second_holder_nor_a_pass() {
             .concat()
             .contains("line 2 may have been refused, judging by its field `acquired`")
     );
-    assert!(passes(&try_check(json, |it| it.allowed = vec![Gap::RefusedGrants]).unwrap()));
+    assert!(passes(&try_check(json, |options| options.allowed = vec![Gap::RefusedGrants]).unwrap()));
     assert_eq!(
-        try_check(json, |it| it.fields = vec![(Field::Type, String::new())]).unwrap().double_holders(),
+        try_check(json, |options| options.fields = vec![(Field::Type, String::new())])
+            .unwrap()
+            .double_holders(),
         1
     );
 }

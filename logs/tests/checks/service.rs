@@ -24,14 +24,14 @@ fn a_grant_during_a_logged_hold_is_a_violation() {
 fn a_missing_release_is_not() {
     let events = [OVERLAP[0], OVERLAP[1], OVERLAP[3]];
     assert_eq!(status(&events, |_| {}), Status::Unknown);
-    assert_eq!(status(&events, |it| it.model = Some("lease-lock".to_owned())), Status::Illegal);
+    assert_eq!(status(&events, |options| options.model = Some("lease-lock".to_owned())), Status::Illegal);
 }
 
 #[test]
 fn a_line_that_was_not_understood_may_be_the_release() {
     let events = [&OVERLAP[..1], &[("03", "[a] Lost")], &OVERLAP[1..]].concat();
     assert_eq!(status(&events, |_| {}), Status::Unknown);
-    assert_eq!(status(&events, |it| it.allowed = vec![Gap::UnreadLines]), Status::Illegal);
+    assert_eq!(status(&events, |options| options.allowed = vec![Gap::UnreadLines]), Status::Illegal);
 }
 
 #[test]
@@ -40,14 +40,16 @@ fn a_line_may_be_written_a_little_late() {
     let late_grant = [OVERLAP[0], ("29.950", "[b] Obtained"), ("40", "[a] Dropped"), ("41", "[b] Dropped")];
     for events in [late_release, late_grant] {
         assert_eq!(status(&events, |_| {}), Status::Unknown);
-        assert_eq!(status(&events, |it| it.clock_skew_ns = Some(0)), Status::Illegal);
+        assert_eq!(status(&events, |options| options.clock_skew_ns = Some(0)), Status::Illegal);
     }
 }
 
 #[test]
 fn a_release_that_is_logged_late_is_no_definite_double_holder() {
     let log = "09:00:00 [a] Obtained lock x\n09:00:05 [b] Obtained lock x\n09:00:05.002 [a] Dropped lock x\n09:00:09 [b] Dropped lock x";
-    let count = |skew_ns| application(log, |it| it.clock_skew_ns = skew_ns).unwrap().count("double_holders");
+    let count = |skew_ns| {
+        application(log, |options| options.clock_skew_ns = skew_ns).unwrap().count("double_holders")
+    };
     assert_eq!((count(None), count(Some(0))), (Some(0..=1), Some(1..=1)));
 }
 

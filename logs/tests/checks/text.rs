@@ -11,11 +11,11 @@ use crate::{application, assert_refused, overlaps, passes, report, try_check};
 /// Checks a sample, or the two files of its processes.
 fn sample(name: &str) -> (Report, usize) {
     let read = |name: &str| fs::read_to_string(Path::new("tests/samples").join(format!("{name}.log")));
-    let texts = read(name)
-        .map_or_else(|_| ["a", "b"].map(|it| read(&format!("{name}-{it}")).unwrap()).to_vec(), |it| vec![it]);
+    let read_process = |process| read(&format!("{name}-{process}")).unwrap();
+    let texts = read(name).map_or_else(|_| ["a", "b"].map(read_process).to_vec(), |text| vec![text]);
     let sources: Vec<_> =
         ["a", "b"].iter().zip(&texts).map(|(name, text)| Source::bytes(name, text)).collect();
-    let lines = texts.iter().flat_map(|it| it.lines()).filter(|it| !it.trim().is_empty()).count();
+    let lines = texts.iter().flat_map(|text| text.lines()).filter(|line| !line.trim().is_empty()).count();
     (check(&sources, &Options::default()).unwrap(), lines)
 }
 
@@ -108,7 +108,9 @@ fn every_framing_is_removed() {
         "kubectl-prefix",
         "kubectl-prefix-timestamps",
     ];
-    for name in journals.map(|it| format!("journal-{it}")).into_iter().chain(others.map(str::to_owned)) {
+    for name in
+        journals.map(|journal| format!("journal-{journal}")).into_iter().chain(others.map(str::to_owned))
+    {
         assert_sample(&format!("framing/{name}"), 2, 1, true);
     }
 }
@@ -128,15 +130,15 @@ const TEXT: &str = "2025-03-04 09:00:00,000 INFO [web-1] Obtained lock orders\n\
                     2025-03-04 09:00:45,000 INFO [web-2] Dropped lock orders\n";
 
 fn with_patterns(text: &str, patterns: &[&str]) -> Result<Report, String> {
-    try_check(text, |it| it.patterns = patterns.iter().map(|it| it.to_string()).collect())
+    try_check(text, |options| options.patterns = patterns.iter().map(|pattern| pattern.to_string()).collect())
 }
 
 #[test]
 fn the_suggested_patterns_read_unknown_text() {
     let json: String = TEXT
         .lines()
-        .map(|it| {
-            format!("{{\"ts\":{:?},\"thread\":{:?},\"msg\":{:?}}}\n", &it[..23], &it[30..35], &it[37..])
+        .map(|line| {
+            format!("{{\"ts\":{:?},\"thread\":{:?},\"msg\":{:?}}}\n", &line[..23], &line[30..35], &line[37..])
         })
         .collect();
     for text in [TEXT, &json] {
@@ -177,7 +179,10 @@ fn fields_may_be_nested_inside_a_framing() {
     .map(line)
     .concat();
     let fields = vec![(Field::Lock, "ctx.lock.name".to_owned()), (Field::F, "ctx.lock.step".to_owned())];
-    assert_eq!(overlaps(&try_check(&log, |it| it.fields = fields.clone()).unwrap()), ["a/app b/app 2000"]);
+    assert_eq!(
+        overlaps(&try_check(&log, |options| options.fields = fields.clone()).unwrap()),
+        ["a/app b/app 2000"]
+    );
     assert_refused(&log, "ctx.lock.step");
 }
 
@@ -188,7 +193,7 @@ fn the_time_of_a_line_is_its_own_and_keeps_its_zone() {
         let log = format!(
             "2025-03-04 09:00:00 UTC [a] got\n{second} [b] got\n2025-03-04 09:00:09 UTC [a] put\n2025-03-04 09:00:10Z [b] put"
         );
-        with_patterns(&log, &[pattern]).map(|it| overlaps(&it).concat())
+        with_patterns(&log, &[pattern]).map(|report| overlaps(&report).concat())
     };
     for second in [
         "2025-03-04 10:00:03.500 UTC+1",
@@ -226,7 +231,7 @@ fn merged(files: [&str; 2], configure: impl FnOnce(&mut Options)) -> Result<Repo
     let mut options = Options::default();
     configure(&mut options);
     check(&[Source::bytes("a", files[0]), Source::bytes("b", files[1])], &options)
-        .map_err(|it| it.to_string())
+        .map_err(|error| error.to_string())
 }
 
 #[test]
@@ -237,7 +242,7 @@ fn one_host_may_repeat_an_hour_on_any_day() {
         let other = file(&["03:00:00,acquired", "03:01:00,released"]);
         let error = merged([&file(&rows), &other], |_| {}).unwrap_err();
         assert!(error.contains("line 4") && error.contains("--order time"), "{error}");
-        assert!(merged([&file(&rows), &other], |it| it.order = Some(Order::Time)).is_ok());
+        assert!(merged([&file(&rows), &other], |options| options.order = Some(Order::Time)).is_ok());
         // The hold spans the change, so its release seems to come first.
         rows = ["01:02:00,acquired", "01:40:00,released", "01:50:00,acquired", "01:05:00,released"];
         assert!(merged([&file(&rows), &other], |_| {}).unwrap_err().contains("line 5 of a"));

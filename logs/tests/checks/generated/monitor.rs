@@ -85,7 +85,7 @@ fn request(commands: &[&str], time: i64, host: usize, key: &str, value: &str) ->
     let line = |(index, command): (usize, &&str)| {
         let spell = |word: &str| match word {
             "T" => LEASE_MS.to_string(),
-            _ if word.len() > 2 && word.bytes().all(|it| it.is_ascii_uppercase()) => word.to_owned(),
+            _ if word.len() > 2 && word.bytes().all(|byte| byte.is_ascii_uppercase()) => word.to_owned(),
             _ => word.replace('V', value).replace('K', key),
         };
         let words: Vec<String> = command.split(' ').map(spell).collect();
@@ -108,14 +108,17 @@ impl Client {
         // A script that finds its lease expired stops after its first call.
         let is_late = hold.until - hold.from > LEASE_MS;
         let release = &release[..release.len().min(if is_late { 2 } else { 3 })];
-        let noise = (1..).zip(NOISE).filter(|_| self.has_noise).map(|(delay, it)| (*it, hold.from + delay));
+        let noise = (1..)
+            .zip(NOISE)
+            .filter(|_| self.has_noise)
+            .map(|(delay, commands)| (*commands, hold.from + delay));
         let all = [(acquire, hold.from), (release, hold.until)].into_iter().chain(noise);
         all.map(|(commands, time)| request(commands, time, hold.host, &key, &value)).collect()
     }
 
     pub(super) fn render(&self, history: &History) -> Log {
-        let mut requests: Vec<_> =
-            history.holds.iter().flat_map(|it| self.requests(it)).filter(|it| history.shows(it.0)).collect();
+        let sent = history.holds.iter().flat_map(|hold| self.requests(hold));
+        let mut requests: Vec<_> = sent.filter(|(time, _)| history.shows(*time)).collect();
         // One ordinary lock beside it lets the log pass if the other is dropped.
         for (host, time) in [(1, history.tail + 1_000), (2, history.tail + 2_000)] {
             let value = format!("0998078fd3f{host}");
@@ -124,7 +127,7 @@ impl Client {
         }
         requests.sort();
         Log {
-            files: vec![requests.into_iter().map(|it| it.1).collect()],
+            files: vec![requests.into_iter().map(|(_, lines)| lines).collect()],
             options: Options::default(),
             shows_overlap: history.shows_overlap(),
             is_ordinary: history.is_whole() && self.algorithm.is_read,

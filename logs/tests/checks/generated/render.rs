@@ -187,7 +187,7 @@ impl Layout {
         // Another client asks for the lock in vain. The libraries have messages of their own for that.
         if self.has_noise && matches!(self.program, Program::Own | Program::Async) {
             let message = WAITS[hold.until as usize % WAITS.len()].replace("{}", lock);
-            let rival = history.holds.iter().find(|it| it.host != hold.host).expect("hosts take turns");
+            let rival = history.holds.iter().find(|other| other.host != hold.host).expect("hosts take turns");
             lines.push(Line { host: rival.host, ..line(hold.from + 90, message) });
         }
         lines
@@ -237,39 +237,41 @@ impl Layout {
     }
 
     pub(super) fn render(&self, history: &History) -> Log {
-        let is_long = history.holds.iter().any(|it| it.until > 10 * 3_600_000);
+        let is_long = history.holds.iter().any(|hold| hold.until > 10 * 3_600_000);
         if self.time.1 == Shows::Clock && is_long {
             return Layout { time: TIMES[0], ..self.clone() }.render(history);
         }
         let mut lines: Vec<Line> = history
             .holds
             .iter()
-            .flat_map(|it| self.lines(it, history))
-            .filter(|it| history.shows(it.time))
+            .flat_map(|hold| self.lines(hold, history))
+            .filter(|line| history.shows(line.time))
             .collect();
         match self.order {
-            Order::Time => lines.sort_by_key(|it| it.time),
-            Order::Host => lines.sort_by_key(|it| (it.host, it.time)),
-            Order::NewestFirst => lines.sort_by_key(|it| -it.time),
+            Order::Time => lines.sort_by_key(|line| line.time),
+            Order::Host => lines.sort_by_key(|line| (line.host, line.time)),
+            Order::NewestFirst => lines.sort_by_key(|line| -line.time),
         }
         // A zone can be inferred only from a grant of a lock that another host has too.
         let hides_zones = self.collector == Collector::FilePerZone
             && (self.program, self.time.1) == (Program::ShedLock, Shows::Date)
             && history.is_whole()
-            && history.holds.iter().all(|it| it.lock == 0);
+            && history.holds.iter().all(|hold| hold.lock == 0);
         let has_zones = hides_zones || self.time.1 == Shows::Zone;
         let file = |host: Option<usize>| {
-            let own = lines.iter().filter(|it| host.is_none_or(|host| it.host == host));
-            own.map(|it| self.write(it, has_zones) + "\n").collect::<String>()
+            let own = lines.iter().filter(|line| host.is_none_or(|host| line.host == host));
+            own.map(|line| self.write(line, has_zones) + "\n").collect::<String>()
         };
         let mut files = match self.collector {
-            Collector::FilePerHost | Collector::FilePerZone => [0, 1, 2].map(|it| file(Some(it))).to_vec(),
+            Collector::FilePerHost | Collector::FilePerZone => {
+                [0, 1, 2].map(|host| file(Some(host))).to_vec()
+            }
             Collector::KibanaCsv => {
                 vec![format!("Exported logs\n\"@timestamp\",message,\"host.name\"\n{}", file(None))]
             }
             _ => vec![file(None)],
         };
-        files.retain(|it| !it.is_empty());
+        files.retain(|text| !text.is_empty());
         let mut options = Options::default();
         options.order = matches!(self.order, Order::Host).then_some(fencepost_logs::Order::Time);
         if matches!(self.program, Program::Own | Program::Async) {
@@ -280,7 +282,7 @@ impl Layout {
             options.ttl_ns = Some(LEASE_MS * 1_000_000);
         }
         // Such a release ends every lease of its process, so it matches only a history of one lock.
-        let is_exact = self.program != Program::ClientGo || history.holds.iter().all(|it| it.lock == 0);
+        let is_exact = self.program != Program::ClientGo || history.holds.iter().all(|hold| hold.lock == 0);
         let is_ordinary = history.is_whole()
             && is_exact
             && !self.stalls

@@ -173,7 +173,9 @@ fn a_waiter_in_jeopardy_does_not_report_a_grant() {
     config.faults = vec![after_grant(GC_PAUSE, role("waiter"), 8, 40)];
     let (output, _) = judged(&config);
     let is_over = |entry: &Entry| match &entry.event {
-        Event::Ok(op) => op.f == F::Acquire && op.deadline_ns.is_some_and(|it| it <= entry.time_ns),
+        Event::Ok(op) => {
+            op.f == F::Acquire && op.deadline_ns.is_some_and(|deadline_ns| deadline_ns <= entry.time_ns)
+        }
         _ => false,
     };
     assert!(!output.entries.iter().any(is_over));

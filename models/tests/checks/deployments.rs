@@ -9,14 +9,16 @@ use fencepost_models::harness::run::run;
 use crate::support::runs::analysis_of;
 
 fn placed(client: &str, deployment: &str) -> Option<&'static str> {
-    place(catalogue::lock(client).unwrap(), deployment).map(|it| it.name)
+    place(catalogue::lock(client).unwrap(), deployment).map(|lock| lock.name)
 }
 
 /// Returns each client with each other deployment on which it runs.
 fn pairs() -> Vec<(&'static LockInfo, &'static str, &'static LockInfo)> {
-    let clients = catalogue::LOCKS.iter().chain(catalogue::libraries().iter().map(|it| &it.lock));
+    let clients = catalogue::LOCKS.iter().chain(catalogue::libraries().iter().map(|library| &library.lock));
     let on_each = |client| {
-        deployments().into_iter().filter_map(move |it| Some((client, it.name, place(client, it.name)?)))
+        deployments()
+            .into_iter()
+            .filter_map(move |deployment| Some((client, deployment.name, place(client, deployment.name)?)))
     };
     clients.flat_map(on_each).filter(|(client, _, placed)| client != placed).collect()
 }
@@ -56,7 +58,7 @@ fn a_placed_client_keeps_its_behaviour_and_its_correction() {
         );
         assert_eq!(own.lifetime, profile.lifetime);
         let corrected = profile.corrected.map(|name| catalogue::lock(name).expect(name));
-        assert!(corrected.is_none_or(|it| it.family == lock.family), "{}", lock.name);
+        assert!(corrected.is_none_or(|corrected| corrected.family == lock.family), "{}", lock.name);
     }
 }
 

@@ -21,7 +21,7 @@ fn config(lock: &str, workload: &str, work_s: u64, faults: Vec<Fault>) -> RunCon
 }
 
 fn fault(what: FaultKind, target: &str, at_s: i64, lasts_s: Option<i64>) -> Fault {
-    let lasts_ns = lasts_s.map(|it| it * SECOND);
+    let lasts_ns = lasts_s.map(|seconds| seconds * SECOND);
     Fault { what, target: role(target), when: after_first_grant(at_s * SECOND), lasts_ns }
 }
 
@@ -32,13 +32,13 @@ fn lost_response() -> Fault {
 }
 
 fn grants(config: &RunConfig) -> Vec<u64> {
-    times_s(&judged(config).0, |it| matches!(it, Event::Grant(_)))
+    times_s(&judged(config).0, |event| matches!(event, Event::Grant(_)))
 }
 
 #[test]
 fn heartbeats_follow_one_schedule_for_the_whole_client() {
     let (output, analysis) = judged(&config(LIBRARY, "ledger", 12, Vec::new()));
-    assert_eq!(times_s(&output, |it| matches!(it, Event::Renew(_))), [5, 10, 15, 20, 25]);
+    assert_eq!(times_s(&output, |event| matches!(event, Event::Renew(_))), [5, 10, 15, 20, 25]);
     assert!(analysis.findings.is_empty() && analysis.counts.jobs_finished == 2);
 }
 
@@ -72,7 +72,7 @@ fn after_a_lost_response_the_release_fails_and_the_item_blocks_the_next_client()
     let mut config = config(LIBRARY, "ledger", 8, vec![lost_response()]);
     config.choose_timeout(Duration::from_secs(1));
     let (output, analysis) = judged(&config);
-    assert_eq!(times_s(&output, |it| matches!(it, Event::Fail(op) if op.f == F::Release)), [9]);
+    assert_eq!(times_s(&output, |event| matches!(event, Event::Fail(op) if op.f == F::Release)), [9]);
     assert!(analysis.findings.is_empty() && grants(&config)[1] >= 25);
 }
 
@@ -85,7 +85,10 @@ fn a_scheduled_task_runs_again_if_the_caller_waits() {
 
     // Behind a live holder, the call gives up after the lease and one second.
     config.work = exactly_s(60);
-    assert_eq!(times_s(&judged(&config).0, |it| matches!(it, Event::Fail(op) if op.f == F::Acquire)), [31]);
+    assert_eq!(
+        times_s(&judged(&config).0, |event| matches!(event, Event::Fail(op) if op.f == F::Acquire)),
+        [31]
+    );
 }
 
 #[test]
@@ -97,7 +100,7 @@ fn no_fault_of_the_service_loses_an_item() {
     ];
     let (output, analysis) = analysed(&config("dynamodb", "ledger", 30, faults));
     assert_eq!(output.struck, [false, true, true], "the endpoint has no disk");
-    assert_eq!(times_s(&output, |it| matches!(it, Event::Grant(_))), [1, 31]);
+    assert_eq!(times_s(&output, |event| matches!(event, Event::Grant(_))), [1, 31]);
     assert!(analysis.findings.is_empty() && analysis.counts.jobs_finished == 2);
 }
 
@@ -113,9 +116,12 @@ fn an_outage_for_every_client_is_enough_to_defeat_hold_on_503() {
 #[test]
 fn the_cluster_view_gets_the_owner_and_the_api_calls() {
     let (_, observed) = run_compact_inspected(&config(LIBRARY, "ledger", 6, Vec::new()));
-    let owners = observed.samples.iter().filter(|it| it.state.role == Some("table"));
-    assert_eq!(Vec::from_iter(owners.map(|it| it.state.owner.is_some())), [false, true, false, true, false]);
+    let owners = observed.samples.iter().filter(|sample| sample.state.role == Some("table"));
+    assert_eq!(
+        Vec::from_iter(owners.map(|sample| sample.state.owner.is_some())),
+        [false, true, false, true, false]
+    );
     for call in ["GetItem", "PutItem", "UpdateItem", "DeleteItem"] {
-        assert!(observed.messages.iter().any(|it| it.label == Some(Label::Named(call))), "{call}");
+        assert!(observed.messages.iter().any(|message| message.label == Some(Label::Named(call))), "{call}");
     }
 }

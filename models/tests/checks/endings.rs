@@ -24,7 +24,7 @@ fn without(config: RunConfig, name: &str, what: FaultKind, lasts_ns: Option<i64>
 
 fn given_up(output: &RunOutput) -> Vec<(WorkerId, JobId, GiveUpReason)> {
     let given_up = |event: &Event| match event {
-        Event::GiveUp(it) => Some((it.worker, it.job, it.reason)),
+        Event::GiveUp(give_up) => Some((give_up.worker, give_up.job, give_up.reason)),
         _ => None,
     };
     events(output).filter_map(given_up).collect()

@@ -158,7 +158,7 @@ proptest! {
     #[test]
     fn accepted_tokens_never_decrease(
         requests in requests(),
-        mode in prop::sample::select(FenceMode::ALL.to_vec()).prop_filter("no bar", |it| it.promise().has_bar()),
+        mode in prop::sample::select(FenceMode::ALL.to_vec()).prop_filter("no bar", |mode| mode.promise().has_bar()),
     ) {
         let mut ledger = ledger(mode);
         let mut highest = 0;

@@ -199,10 +199,12 @@ fn bad_tokens_of_its_own_are_blamed_on_the_client() {
         let (source, runs) = (config.settings.choice(&COUNTER), over_seeds(config));
         assert!(runs.iter().all(|run| run.contract.broken() == [Promise::Tokens]), "{source}");
         assert!(runs.iter().all(|run| !run.blame.token && !run.blame.service), "{source}");
-        let mut losses =
-            runs.iter().flat_map(|run| &run.findings).filter(|it| it.kind == FindingKind::LostDebit);
+        let mut losses = runs
+            .iter()
+            .flat_map(|run| &run.findings)
+            .filter(|finding| finding.kind == FindingKind::LostDebit);
         assert!(
-            losses.any(|it| matches!(it.blame, Blame::ClientBug { bug: ClientBug::Token(_), .. })),
+            losses.any(|loss| matches!(loss.blame, Blame::ClientBug { bug: ClientBug::Token(_), .. })),
             "{source}"
         );
     }

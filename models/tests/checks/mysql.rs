@@ -71,21 +71,21 @@ impl Setup {
     }
 
     fn blames(&self) -> Vec<Blame> {
-        self.run().1.findings.iter().map(|it| it.blame).collect()
+        self.run().1.findings.iter().map(|finding| finding.blame).collect()
     }
 
     fn is_only_due_to(&self, expected: ClientBug) -> bool {
         let blames = self.blames();
         !blames.is_empty()
-            && blames.iter().all(|it| matches!(it, Blame::ClientBug { bug, .. } if *bug == expected))
+            && blames.iter().all(|blame| matches!(blame, Blame::ClientBug { bug, .. } if *bug == expected))
     }
 
     /// Returns the whole second and the server of each grant.
     fn grants(&self) -> Vec<(u64, String)> {
         let (output, _) = self.run();
         let grants = output.entries.iter().filter_map(|entry| match &entry.event {
-            Event::Grant(it) => {
-                Some((entry.time_ns / 1_000_000_000, output.header.nodes[it.server.0 as usize].clone()))
+            Event::Grant(grant) => {
+                Some((entry.time_ns / 1_000_000_000, output.header.nodes[grant.server.0 as usize].clone()))
             }
             _ => None,
         });
@@ -95,8 +95,8 @@ impl Setup {
 
 #[test]
 fn every_sound_lock_finishes_its_work_without_a_fault() {
-    let is_sound = |it: &&_| catalogue::lock(it).unwrap().profile().corrected.is_none();
-    let names = catalogue::LOCKS.iter().map(|it| it.name).filter(|it| it.starts_with("mysql"));
+    let is_sound = |name: &&_| catalogue::lock(name).unwrap().profile().corrected.is_none();
+    let names = catalogue::LOCKS.iter().map(|lock| lock.name).filter(|name| name.starts_with("mysql"));
     for lock in names.filter(is_sound) {
         let (_, analysis) = setup(lock).run();
         assert_eq!((analysis.counts.writes_applied, analysis.findings), (6, Vec::new()), "{lock}");
@@ -151,7 +151,7 @@ fn wait_timeout_frees_the_lock_of_a_paused_holder() {
         assert_eq!(paused.harm(), (false, false), "{lock}");
         let limited = paused.set("mysql_wait_timeout", "5");
         assert_eq!((limited.harm(), limited.grants()[1].0), ((true, loses), 5), "{lock}");
-        assert!(limited.blames().iter().all(|it| *it == Blame::Holder), "{lock}");
+        assert!(limited.blames().iter().all(|blame| *blame == Blame::Holder), "{lock}");
     }
     assert_eq!(setup("mysql-lease").pause_before_write(20).harm(), (true, true));
 }
@@ -257,7 +257,7 @@ fn galera_nodes_grant_the_same_lock_without_a_fault() {
     let double_grant = Blame::Service(ServiceFault::DoubleGrant);
     let blames =
         Vec::from_iter((0..5).flat_map(|seed| Setup(RunConfig { seed, ..setup("mysql-galera").0 }).blames()));
-    assert!(!blames.is_empty() && blames.iter().all(|it| *it == double_grant));
+    assert!(!blames.is_empty() && blames.iter().all(|blame| *blame == double_grant));
 
     let one_node = setup("mysql-galera-one-node");
     assert!(one_node.grants().iter().all(|(_, server)| server == "mysql-1"));
@@ -283,7 +283,7 @@ fn servers_report_their_role_and_the_holder() {
         observations
             .samples
             .iter()
-            .any(|it| (it.state.role, it.state.owner.is_some()) == (Some(role), is_held))
+            .any(|sample| (sample.state.role, sample.state.owner.is_some()) == (Some(role), is_held))
     };
     assert!(has("primary", true) && has("replica", false) && !has("replica", true));
 }

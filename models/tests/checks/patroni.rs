@@ -30,7 +30,7 @@ fn a_deposed_patroni_does_not_turn_synchronous_commit_off() {
         let slow = fault(FaultKind::SlowLink { by_ns: 300 * MS }, "store", 0, 600_000);
         let output =
             run_with("patroni_synchronous_mode", seed, &[slow, fault(GC_PAUSE, "patroni-1", at_ms, 60_000)]);
-        let promoted = |event: &Event| matches!(event, Event::Grant(it) if output.header.nodes[it.server.0 as usize] == "postgres-2");
+        let promoted = |event: &Event| matches!(event, Event::Grant(grant) if output.header.nodes[grant.server.0 as usize] == "postgres-2");
         assert!(events(&output).any(promoted), "no failover at {at_ms} ms");
         assert_eq!(analysis_of(&output).counts.lost_debits, 0, "at {at_ms} ms");
     }

@@ -477,7 +477,7 @@ fn pg_a_standby_has_advisory_locks_of_its_own_and_a_session_keeps_them_when_it_i
         (600, 'A', "UPDATE acct SET bal = 65 WHERE id = 2"),
     ];
     let answers = psql_on_two(&script, &[]);
-    let on_standby: Vec<&String> = answers.iter().filter(|it| !it.contains("s A:")).collect();
+    let on_standby: Vec<&String> = answers.iter().filter(|answer| !answer.contains("s A:")).collect();
     let expected =
         ["0.1s S: true", "0.2s S: 25006", "0.2s S: 25006", "0.3s S: true", "0.4s S: (1)", "0.5s T: false"];
     assert_eq!(on_standby, expected);

@@ -15,7 +15,7 @@ use fencepost_models::systems::zookeeper;
 use fencepost_sim::EngineKind;
 
 fn built_in() -> impl Iterator<Item = &'static LockInfo> {
-    LOCKS.iter().chain(catalogue::libraries().iter().map(|it| &it.lock))
+    LOCKS.iter().chain(catalogue::libraries().iter().map(|library| &library.lock))
 }
 
 fn custom(name: &'static str) -> LockInfo {
@@ -25,12 +25,13 @@ fn custom(name: &'static str) -> LockInfo {
 
 #[test]
 fn a_correction_keeps_the_client_and_the_deployment() {
-    let rest = |it: &LockInfo| (it.family.name, it.check, it.renews, it.data == DataPlacement::Elsewhere);
+    let rest =
+        |lock: &LockInfo| (lock.family.name, lock.check, lock.renews, lock.data == DataPlacement::Elsewhere);
     for lock in built_in() {
         let Some(name) = lock.profile().corrected else { continue };
         let corrected = catalogue::lock(name).expect(name);
         assert!(corrected != lock && rest(corrected) == rest(lock), "{}", lock.name);
-        let is_library = |it| catalogue::base_lock(it) != it;
+        let is_library = |lock| catalogue::base_lock(lock) != lock;
         assert_eq!(is_library(corrected), is_library(lock), "{}", lock.name);
     }
 }

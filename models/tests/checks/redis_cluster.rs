@@ -49,7 +49,8 @@ fn a_partitioned_primary_grants_until_it_suspects_a_majority() {
     for seed in 0..6 {
         let config = cluster(seed, 1, &[], cut_from_cluster("redis-1", 2_500, None));
         let run = Told::by(&RunConfig { jobs: 6, lease: Duration::from_secs(5), ..config });
-        let last_ms = run.grants().iter().filter(|it| it.1).map(|it| it.0).fold(0.0, f64::max) - 2_500.0;
+        let by_first_primary = run.grants().into_iter().filter(|(_, is_first, _)| *is_first);
+        let last_ms = by_first_primary.map(|(at_ms, ..)| at_ms).fold(0.0, f64::max) - 2_500.0;
         assert!((T_MS - 1_200.0..1.5 * T_MS + 200.0).contains(&last_ms), "seed {seed}: {last_ms}");
         assert!(run.analysis.counts.token_faults > 0, "the successor lacks those increments");
     }
@@ -65,8 +66,9 @@ fn a_primary_that_is_only_cut_from_its_replica_keeps_granting_unless_it_needs_on
 
 #[test]
 fn a_failed_shard_stops_the_others_only_under_full_coverage() {
-    let faults =
-        || ["shard-1", "shard-replica-1"].map(|it| fault(FaultKind::Kill, it, 1_000, Some(40_000))).to_vec();
+    let faults = || {
+        ["shard-1", "shard-replica-1"].map(|node| fault(FaultKind::Kill, node, 1_000, Some(40_000))).to_vec()
+    };
     let blocks = |coverage| {
         Told::by(&cluster(0, 30, &[("cluster_require_full_coverage", coverage)], faults())).blocks()
     };
@@ -77,7 +79,7 @@ fn a_failed_shard_stops_the_others_only_under_full_coverage() {
 
 #[test]
 fn no_replica_is_elected_without_a_majority_of_all_primaries() {
-    let faults = ["redis-1", "shard-1"].map(|it| fault(FaultKind::Kill, it, 1_000, None)).to_vec();
+    let faults = ["redis-1", "shard-1"].map(|node| fault(FaultKind::Kill, node, 1_000, None)).to_vec();
     assert_eq!(grantors(&Told::by(&cluster(0, 5, &[], faults))), ["redis-1"]);
 }
 
@@ -132,8 +134,9 @@ fn a_moved_lock_is_renewed_and_released_at_the_target_but_not_acquired_until_its
     let config = cluster(0, 4, &[COMPLETED, ("cluster_migration_pause", 10 * SECOND)], Vec::new());
     let run = Told::by(&RunConfig { lease: Duration::from_secs(3), renewals: 2, ..config });
     let is_at_target = |server: u32| run.output.header.nodes[server as usize] == "shard-1";
-    let renewals =
-        run.all(|at_ms, it| matches!(it, Event::Renew(it) if is_at_target(it.server.0)).then_some(at_ms));
+    let renewals = run.all(|at_ms, event| {
+        matches!(event, Event::Renew(renewal) if is_at_target(renewal.server.0)).then_some(at_ms)
+    });
     assert!(renewals[0] < 2_000.0);
     // A script with a missing key gets TRYAGAIN for as long as the slot is open.
     assert!(run.grants()[1].0 > 21_000.0);

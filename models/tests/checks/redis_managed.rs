@@ -48,7 +48,7 @@ fn only_the_durable_service_keeps_a_grant_that_its_replica_lacks() {
 fn a_requested_reboot_causes_no_failover_and_returns_empty() {
     let faults = || vec![fault(FaultKind::Terminate, "redis-1", 2_000, Some(20_000))];
     let managed = run(MANAGED, &[], faults());
-    assert!(managed.promotions().is_empty() && managed.grants().iter().all(|it| it.1));
+    assert!(managed.promotions().is_empty() && managed.grants().iter().all(|(_, is_first, _)| *is_first));
     assert_eq!(harm(&managed), (1, 1));
     assert_eq!(harm(&run(DURABLE, &[], faults())), (0, 0));
 }
@@ -58,7 +58,10 @@ fn a_partitioned_primary_grants_after_its_replacement_only_if_it_stays_writable(
     let grantors = |policy| {
         let faults = vec![cut("redis-2", 1_000), cut("controller", 1_000)];
         Vec::from_iter(
-            run(MANAGED, &[("managed_old_primary", policy)], faults).grants().iter().map(|it| it.1),
+            run(MANAGED, &[("managed_old_primary", policy)], faults)
+                .grants()
+                .iter()
+                .map(|(_, is_first, _)| *is_first),
         )
     };
     assert_eq!(grantors(0), [true, false]);
@@ -72,7 +75,8 @@ fn full_memory_evicts_a_lock_but_not_its_counter_and_only_by_the_managed_default
         let run =
             Told::by(&RunConfig { clients: 1, jobs: 2, ..config(lock, 0, Duration::from_secs(8), &full) });
         assert_eq!(run.analysis.counts.token_faults, 0);
-        run.all(|_, it| matches!(it, Event::End(it) if it.cause == EndCause::Evicted).then_some(())).len()
+        run.all(|_, event| matches!(event, Event::End(end) if end.cause == EndCause::Evicted).then_some(()))
+            .len()
     };
     assert_eq!([MANAGED, DURABLE, "redis"].map(evictions), [2, 0, 0]);
 }

@@ -66,7 +66,11 @@ impl Told {
     /// Returns when a replica that had a grant was promoted.
     pub fn promotions(&self) -> Vec<f64> {
         self.all(|at_ms, event| match event {
-            Event::Authority(it) if it.acknowledges && !self.is_first_primary(it.server) => Some(at_ms),
+            Event::Authority(authority)
+                if authority.acknowledges && !self.is_first_primary(authority.server) =>
+            {
+                Some(at_ms)
+            }
             _ => None,
         })
     }
@@ -154,7 +158,7 @@ fn grants_by_a_resumed_old_primary_are_lost() {
         let (told, late) = grants_after_return(seed, 0, Duration::from_secs(1));
         assert!(late.len() > 10, "seed {seed}: {late:?}");
         let known_to_others: Vec<Hold> = told.all(|_, event| match event {
-            Event::Authority(it) if !told.is_first_primary(it.server) => Some(it.hold),
+            Event::Authority(authority) if !told.is_first_primary(authority.server) => Some(authority.hold),
             _ => None,
         });
         assert!(late.iter().all(|(at_ms, hold)| *at_ms < 23_200.0 && !known_to_others.contains(hold)));
@@ -329,12 +333,13 @@ fn skipped_heartbeats_do_not_change_a_failover() {
             let mut config = config("redis-sentinel", seed, Duration::from_secs(2_000), &[]);
             (config.lease, config.limit) = (Duration::from_secs(7_200), Duration::from_secs(1_900));
             config.drift_ppm = -500..=500;
-            let idling = behaviour::SETTINGS.iter().find(|it| it.name == "idling").unwrap();
+            let idling = behaviour::SETTINGS.iter().find(|setting| setting.name == "idling").unwrap();
             config.settings.choose(idling, polls);
             config.faults = vec![fault(FaultKind::PowerOff, "redis-1", 1_800_000, None)];
             Told::by(&config).promotions()
         });
-        let [[all_ms], [skipped_ms]] = promotions.each_ref().map(|it| <[f64; 1]>::try_from(&it[..]).unwrap());
+        let [[all_ms], [skipped_ms]] =
+            promotions.each_ref().map(|times_ms| <[f64; 1]>::try_from(&times_ms[..]).unwrap());
         assert!((all_ms - skipped_ms).abs() < 2_500.0, "seed {seed}: {promotions:?}");
     }
 }

@@ -35,15 +35,15 @@ fn history(lock: &str, seed: u64, (jobs, work_s): (u32, u64), faults: Vec<Fault>
 }
 
 fn within(entries: &[Entry], seconds: Range<u64>) -> impl Iterator<Item = &Event> {
-    let is_within = move |it: &&Entry| seconds.contains(&(it.time_ns / SECOND as u64));
-    entries.iter().filter(is_within).map(|it| &it.event)
+    let is_within = move |entry: &&Entry| seconds.contains(&(entry.time_ns / SECOND as u64));
+    entries.iter().filter(is_within).map(|entry| &entry.event)
 }
 
 /// Returns whether the leader changes during a stall of its disk, and whether the service grants the lock meanwhile.
 fn during_a_stall(lock: &str, seed: u64) -> (bool, bool) {
     let entries = history(lock, seed, (30, 1), vec![fault(STALL, role("leader"), 5)]);
-    let is_replaced = within(&entries, 5..100).any(|it| matches!(it, Event::Authority(_)));
-    (is_replaced, within(&entries, 8..100).any(|it| matches!(it, Event::Grant(_))))
+    let is_replaced = within(&entries, 5..100).any(|event| matches!(event, Event::Authority(_)));
+    (is_replaced, within(&entries, 8..100).any(|event| matches!(event, Event::Grant(_))))
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn a_stalled_consul_leader_stays_and_commits_nothing() {
 fn late_renewals(lock: &str, seed: u64, mut faults: Vec<Fault>) -> usize {
     faults.push(permanent(FaultKind::Kill, role("waiter"), at_time(5 * SECOND)));
     let entries = history(lock, seed, (1, 150), faults);
-    within(&entries, 100..120).filter(|it| matches!(it, Event::Ok(op) if op.f == F::Renew)).count()
+    within(&entries, 100..120).filter(|event| matches!(event, Event::Ok(op) if op.f == F::Renew)).count()
 }
 
 #[test]

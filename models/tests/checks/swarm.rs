@@ -26,7 +26,7 @@ fn violation(case: &Case) -> Option<String> {
 
 /// Removes the faults and settings that a failure does not need.
 fn shrink(mut case: Case) -> Case {
-    while let Some(smaller) = case.smaller().into_iter().find(|it| violation(it).is_some()) {
+    while let Some(smaller) = case.smaller().into_iter().find(|candidate| violation(candidate).is_some()) {
         case = smaller;
     }
     case

@@ -16,8 +16,8 @@ fn config(turn: Option<Reseed>) -> RunConfig {
 }
 
 fn stops(entries: &[Entry]) -> impl Iterator<Item = u64> {
-    let stops = entries.iter().filter(|it| matches!(it.event, Event::Nemesis(Nemesis::Stop { .. })));
-    stops.map(|it| it.time_ns)
+    let stops = entries.iter().filter(|entry| matches!(entry.event, Event::Nemesis(Nemesis::Stop { .. })));
+    stops.map(|entry| entry.time_ns)
 }
 
 #[test]
@@ -27,7 +27,7 @@ fn a_run_is_unchanged_until_it_is_reseeded() {
     for (at_ns, is_stopped) in [(stopped_ns - 1, false), (stopped_ns + 1, true)] {
         let turned = |luck| run(&config(Some(Reseed { at: Duration::from_nanos(at_ns), luck }))).entries;
         let (one, other) = (turned(1), turned(2));
-        let before = own.iter().take_while(|it| it.time_ns <= at_ns).count();
+        let before = own.iter().take_while(|entry| entry.time_ns <= at_ns).count();
         assert!(before > 10 && one[..before] == own[..before] && other[..before] == own[..before]);
         assert!(one != own && one != other && one == turned(1), "and then another one");
         assert_eq!(stops(&one).count() > 0, is_stopped, "no other fault begins");

@@ -51,7 +51,7 @@ fn a_session_expires_within_a_tick_after_its_timeout() {
 }
 
 fn without_leader_s(seed: u64, what: FaultKind) -> f64 {
-    let follows = |event: &Event| matches!(event, Event::Authority(it) if it.acknowledges);
+    let follows = |event: &Event| matches!(event, Event::Authority(authority) if authority.acknowledges);
     times(&config(seed, vec![fault(what, "leader", 20)]), follows)[0] - 20.0
 }
 
@@ -97,7 +97,7 @@ fn a_new_leader_restarts_all_session_timeouts() {
 fn terms(config: &RunConfig) -> Vec<(f64, WorkerId)> {
     let change = |entry: &Entry| match &entry.event {
         Event::Ok(op) if op.f == F::Acquire => Some((entry.time_ns as f64 / 1e9, op.worker)),
-        Event::Cease(it) => Some((entry.time_ns as f64 / 1e9, it.worker)),
+        Event::Cease(cease) => Some((entry.time_ns as f64 / 1e9, cease.worker)),
         _ => None,
     };
     run(config).entries.iter().filter_map(change).collect()

@@ -109,7 +109,8 @@ fn a_partition_cuts_servers_off_from_each_other_and_not_from_clients() {
     assert_eq!(cuts.len(), 2 * 2 * 3);
     let client = fencepost_sim::NodeId(5);
     assert!(
-        cuts.iter().all(|it| matches!(it, FaultEvent::Cut { from, to } if *from != client && *to != client))
+        cuts.iter()
+            .all(|cut| matches!(cut, FaultEvent::Cut { from, to } if *from != client && *to != client))
     );
 }
 

@@ -101,7 +101,7 @@ fn run(seed: u64, drift_ppm: (i64, i64), faults: &[Fault]) {
     stage = stage.node("n1", |_, _| async {});
     stage.world.set_clock(FIRST, 0, wall_ppm, monotonic_ppm);
     let probe = stage.world.probe();
-    stage.world.observe_faults(move |it| notice(&clocks, &probe, it));
+    stage.world.observe_faults(move |event| notice(&clocks, &probe, event));
     stage.world.add_faults(faults);
     stage.world.run(secs(5));
 }

@@ -192,10 +192,10 @@ fn a_trace_shows_packets_timers_faults_and_disks() {
     let has = |what: &dyn Fn(&Trace) -> bool| assert!(trace.iter().any(what), "{trace:#?}");
     let of_42 = |step, operation: &Option<u64>, wanted| *operation == Some(42) && step == wanted;
     has(
-        &|it| matches!(it, Trace::Packet { step, operation, .. } if of_42(*step, operation, PacketStep::Sent)),
+        &|trace| matches!(trace, Trace::Packet { step, operation, .. } if of_42(*step, operation, PacketStep::Sent)),
     );
-    has(&|it| matches!(it, Trace::Packet { step, .. } if *step == PacketStep::Arrived));
-    has(&|it| matches!(it, Trace::Timer { .. }));
-    has(&|it| matches!(it, Trace::Disk { file, .. } if file == "file"));
-    has(&|it| matches!(it, Trace::Fault(_)));
+    has(&|trace| matches!(trace, Trace::Packet { step, .. } if *step == PacketStep::Arrived));
+    has(&|trace| matches!(trace, Trace::Timer { .. }));
+    has(&|trace| matches!(trace, Trace::Disk { file, .. } if file == "file"));
+    has(&|trace| matches!(trace, Trace::Fault(_)));
 }

@@ -72,6 +72,6 @@ impl Witness {
         let state = state.expect("a recovery brings back what was there once");
         assert!(state >= self.confirmed, "what was confirmed is gone: {back:?}");
         self.states.truncate(state + 1);
-        self.applied.retain(|_, it| *it <= state);
+        self.applied.retain(|_, applied_in| *applied_in <= state);
     }
 }

@@ -65,7 +65,7 @@ pub struct Causes<'a> {
 }
 
 pub fn choice(config: &RunConfig, name: &str) -> Option<&'static str> {
-    let setting = config.lock.family.settings.iter().find(|it| it.name == name)?;
+    let setting = config.lock.family.settings.iter().find(|setting| setting.name == name)?;
     Some(config.settings.choice(setting))
 }
 
@@ -360,7 +360,8 @@ impl<'a> Causes<'a> {
     /// itself, and reports to the leader up to a second later. This is too late if a fault delays the report, or if the
     /// client has been silent for most of its timeout.
     fn can_miss_heartbeats(&self) -> bool {
-        let servers = self.config.lock.family.settings.iter().find(|it| it.name == "zookeeper_servers");
+        let servers =
+            self.config.lock.family.settings.iter().find(|setting| setting.name == "zookeeper_servers");
         servers.is_some_and(|servers| self.config.settings.count(servers) > 1)
             && (self.has_server_fault() || self.has(Client, &[Pause, Delay]))
     }
@@ -373,8 +374,8 @@ impl<'a> Causes<'a> {
     }
 
     fn has_health_check(&self) -> bool {
-        let setting =
-            self.config.lock.family.settings.iter().find(|it| it.name == "consul_check_fails_after");
+        let settings = self.config.lock.family.settings;
+        let setting = settings.iter().find(|setting| setting.name == "consul_check_fails_after");
         setting.is_some_and(|setting| !self.config.settings.duration(setting).is_zero())
     }
 

@@ -120,7 +120,7 @@ const FLAWS: &[(&str, &[Flaw])] = &[
 
 /// Returns the flaws of a lock. A library without an entry has those of the lock that models its protocol.
 pub fn flaws(lock: &LockInfo) -> Vec<Flaw> {
-    let entry = |name| FLAWS.iter().find(|(it, _)| *it == name).map(|(_, flaws)| flaws.to_vec());
+    let entry = |name| FLAWS.iter().find(|(listed, _)| *listed == name).map(|(_, flaws)| flaws.to_vec());
     entry(lock.client_name()).or_else(|| entry(catalogue::base_lock(lock).client_name())).unwrap_or_default()
 }
 

@@ -47,7 +47,7 @@ impl Generator {
         // Correct clients are subject to more properties, and a library is a real program, so both get more cases.
         let locks = catalogue::LOCKS.iter().map(|lock| (lock, if is_correct(lock) { 3 } else { 1 }));
         let libraries = catalogue::placed_libraries()
-            .map(|it| (&it.lock, if it.lock.name.contains('@') { 1 } else { 4 }));
+            .map(|library| (&library.lock, if library.lock.name.contains('@') { 1 } else { 4 }));
         let all = locks.chain(libraries).filter(|(lock, _)| lock.family == family);
         let lock = self.pick(all.flat_map(|(lock, weight)| vec![lock; weight]));
         let workload = catalogue::workload(self.pick(["ledger", "invoice"])).unwrap();
@@ -57,7 +57,9 @@ impl Generator {
             lock: lock.name.to_owned(),
             workload: workload.name.to_owned(),
             fence: self
-                .pick(fences.filter(|it| workload.can_have(*it) && (lock.tokens || !it.promise().has_bar()))),
+                .pick(fences.filter(|fence| {
+                    workload.can_have(*fence) && (lock.tokens || !fence.promise().has_bar())
+                })),
             restart: self.pick(RESTARTS).1,
             retry_writes: self.pick(RETRIES).1,
             seed: self.0.below(1_000_000),
@@ -67,7 +69,7 @@ impl Generator {
             settings: family
                 .settings
                 .iter()
-                .filter_map(|it| Some((it.name.to_owned(), self.setting(it)?)))
+                .filter_map(|setting| Some((setting.name.to_owned(), self.setting(setting)?)))
                 .collect(),
             faults: Vec::new(),
         };
@@ -102,12 +104,12 @@ impl Generator {
         let when = match self.pick(0..3) {
             0 => Trigger::Time { ns: self.ms(1, 30_000) },
             1 => {
-                let name = self.pick(scene.groups.iter().flat_map(|it| it.events)).0.to_owned();
+                let name = self.pick(scene.groups.iter().flat_map(|group| group.events)).0.to_owned();
                 let longest_ms = self.pick([0, 5, 12_000]);
                 Trigger::Event { name, occurrence: self.pick(1..6), after_ns: self.ms(0, longest_ms) }
             }
             _ => {
-                let point = self.pick(scene.groups.iter().flat_map(|it| it.points));
+                let point = self.pick(scene.groups.iter().flat_map(|group| group.points));
                 target = Target::Role(point.by.to_owned());
                 Trigger::Point { name: point.name.to_owned(), passing: self.pick(1..6) }
             }
@@ -119,7 +121,7 @@ impl Generator {
     }
 
     fn target(&mut self, scene: &Scene) -> Target {
-        let role = self.pick(scene.groups.iter().flat_map(|it| it.every_role())).name.to_owned();
+        let role = self.pick(scene.groups.iter().flat_map(|group| group.every_role())).name.to_owned();
         match self.pick(0..5) {
             0 | 1 => Target::Node(self.pick(&scene.nodes).clone()),
             2 | 3 => Target::Role(role),

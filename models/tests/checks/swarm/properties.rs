@@ -40,7 +40,8 @@ fn can_recover(case: &Case, config: &RunConfig) -> bool {
         policy => policy == Some("noeviction"),
     };
     let count = |name| {
-        config.lock.family.settings.iter().find(|it| it.name == name).map(|it| config.settings.count(it))
+        let setting = config.lock.family.settings.iter().find(|setting| setting.name == name);
+        setting.map(|setting| config.settings.count(setting))
     };
     let lacks_replicas = count("redis_replicas").is_some_and(|all| count("redis_min_replicas") > Some(all));
     let persistence = choice(config, "redis_persistence");
@@ -235,7 +236,7 @@ impl Run<'_> {
             return Ok(());
         }
         let last = self.events().rfind(|event| match event {
-            Event::GiveUp(it) => it.worker.0 == self.case.clients,
+            Event::GiveUp(give_up) => give_up.worker.0 == self.case.clients,
             Event::Ok(op) | Event::Info(op) => op.worker.0 == self.case.clients && op.resource.is_some(),
             _ => false,
         });
@@ -275,9 +276,11 @@ impl Run<'_> {
         if self.config.lock.family.name != "etcd-jepsen" {
             return false;
         }
-        let servers = Vec::from_iter(self.output.header.nodes.iter().filter(|it| it.starts_with("etcd-")));
+        let servers =
+            Vec::from_iter(self.output.header.nodes.iter().filter(|node| node.starts_with("etcd-")));
         let own = servers[self.case.clients as usize % servers.len()];
-        let mut late = self.output.entries.iter().filter(|it| u128::from(it.time_ns) >= RECOVERED.as_nanos());
+        let mut late =
+            self.output.entries.iter().filter(|entry| u128::from(entry.time_ns) >= RECOVERED.as_nanos());
         impaired.contains_key(own.as_str())
             || late.any(|entry| matches!(entry.event, Event::Nemesis(Nemesis::FsyncFailed { .. })))
     }
@@ -380,8 +383,8 @@ impl Run<'_> {
             }
             // A majority can replace a silent server, but not one that still responds to some requests.
             _ => {
-                let peers = || self.output.header.nodes.iter().filter(|it| it.starts_with(series));
-                let failed = peers().filter(|it| impaired.contains_key(it.as_str())).count();
+                let peers = || self.output.header.nodes.iter().filter(|node| node.starts_with(series));
+                let failed = peers().filter(|peer| impaired.contains_key(peer.as_str())).count();
                 !impaired[node] || 2 * failed >= peers().count() || self.is_held_up_by(failed as u32)
             }
         }

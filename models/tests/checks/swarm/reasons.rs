@@ -113,7 +113,7 @@ fn a_deposed_synchronous_primary_serves_a_read_but_loses_no_debit() {
 #[test]
 fn a_refused_renewal_is_not_a_delayed_message() {
     let case = stored("a-server-without-replicas-refuses-renewals");
-    let is_refusal = |event: &Event| matches!(event, Event::Info(op) if op.f == F::Renew && op.error.as_ref().is_some_and(|it| it.starts_with("NOREPLICAS")));
+    let is_refusal = |event: &Event| matches!(event, Event::Info(op) if op.f == F::Renew && op.error.as_ref().is_some_and(|error| error.starts_with("NOREPLICAS")));
     assert!(run(&case.config()).entries.iter().any(|entry| is_refusal(&entry.event)));
     let findings = analysis(&case).findings;
     assert!(

@@ -132,7 +132,8 @@ fn redlock_and_the_legends_are_legible_on_a_phone() {
 #[test]
 fn every_lock_and_library_has_the_native_digest() {
     let page = Playground::open("");
-    let locks = catalogue::locks().into_iter().chain(catalogue::libraries().iter().map(|it| &it.lock));
+    let locks =
+        catalogue::locks().into_iter().chain(catalogue::libraries().iter().map(|library| &library.lock));
     for (seed, lock) in locks.enumerate() {
         let mut setup = late_write(lock.name);
         setup["seed"] = json!(seed);
@@ -166,7 +167,7 @@ fn the_command_line_replays_the_download_of_every_family() {
     for lock in support::one_of_each_family() {
         let mut setup = late_write(lock.name);
         let offers = native(&setup)["offers"].take();
-        let mut power_off = offers.as_array().unwrap().iter().filter(|it| it["kind"] == "power-off");
+        let mut power_off = offers.as_array().unwrap().iter().filter(|offer| offer["kind"] == "power-off");
         let mut server = power_off.next_back().unwrap().clone();
         (server["at"], setup["seed"]) = (json!(2_000), json!(5));
         setup["faults"].as_array_mut().unwrap().push(server);

@@ -53,7 +53,7 @@ fn verify(scenario: &Scenario, row: Row) -> Vec<String> {
         let (scenario, row) = fix.apply(scenario, row).unwrap();
         let after = run_seed(&scenario.run_config(row, 0)).unwrap();
         let kind = story.subject().map(|subject| subject.kind);
-        assert!(after.analysis.findings.iter().all(|it| Some(it.kind) != kind), "{fix}: {context}");
+        assert!(after.analysis.findings.iter().all(|finding| Some(finding.kind) != kind), "{fix}: {context}");
         assert!(after.digest != before.digest && !after.is_cut_off(), "{fix}: {context}");
     }
     story.fixes().iter().map(Change::to_string).collect()
@@ -63,7 +63,9 @@ fn verify(scenario: &Scenario, row: Row) -> Vec<String> {
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_advice_suits_every_lock_and_library() {
     let mut fixes = Vec::new();
-    for lock in catalogue::locks().into_iter().chain(catalogue::libraries().iter().map(|it| &it.lock)) {
+    for lock in
+        catalogue::locks().into_iter().chain(catalogue::libraries().iter().map(|library| &library.lock))
+    {
         let idle = if lock.family.name.starts_with("postgres") { "postgres_idle_timeout = '4s'" } else { "" };
         let scenario = small(
             lock.name,

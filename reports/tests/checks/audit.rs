@@ -44,7 +44,7 @@ fn junit_status(audit: &Audit, case: &str) -> String {
 fn a_clean_card_is_short_and_states_its_limits() {
     let card = text(&clean(), 80, false);
     assert_snapshot!(card);
-    let rows = Check::ALL.iter().filter(|it| !is_election_check(**it)).count();
+    let rows = Check::ALL.iter().filter(|check| !is_election_check(**check)).count();
     assert!(card.lines().count() <= rows + 20, "{card}");
     assert_every_format_says(&clean(), "That does not make the lock safe");
     assert_every_format_says(&clean(), "Not tested: token-order and quorum.");
@@ -68,7 +68,7 @@ fn every_check_fits_the_terminal_in_every_status() {
         set(&mut audit, Check::OwnKey, Status::Inconclusive, &"A long reason. ".repeat(9));
         for width in [40, 80] {
             let cards = text(&audit, width, false) + &verbose(&audit, width, false);
-            assert_eq!(cards.lines().find(|it| it.chars().count() > width), None, "{cards}");
+            assert_eq!(cards.lines().find(|line| line.chars().count() > width), None, "{cards}");
         }
     }
 }
@@ -80,7 +80,7 @@ fn junit_fails_only_the_checks_that_affect_the_exit_status() {
     let mut audit = broken();
     set(&mut audit, Check::OwnKey, Status::Inconclusive, "The machine was late.");
     let expected = ["success", "failure", "failure", "skipped", "error", "skipped", "skipped", "skipped"];
-    assert_eq!(cases.map(|it| junit_status(&audit, it)), expected);
+    assert_eq!(cases.map(|case| junit_status(&audit, case)), expected);
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn the_headline_json_junit_and_exit_status_agree() {
         (NotTested, Fencing, Passed, false, 5, "Inconclusive: no check"),
     ] {
         let mut audit = clean();
-        Check::ALL.iter().for_each(|it| set(&mut audit, *it, others, "A reason."));
+        Check::ALL.iter().for_each(|check| set(&mut audit, *check, others, "A reason."));
         set(&mut audit, check, status, "A reason.");
         audit.allow(if is_allowed { std::slice::from_ref(&check) } else { &[] });
         let xml = junit(&audit).unwrap();
@@ -139,8 +139,9 @@ fn an_interruption_withdraws_every_pass_and_keeps_the_defects() {
         assert_eq!(junit_status(&audit, "release-owner"), defect);
         // How each format shows a pass. A successful JUnit case has no content.
         let passes = ["passed  ", "passed  ", "| passed ", "your-client\"/>", "badge pass\"", "\"passed\""];
-        let shows_pass =
-            |audit| Vec::from_iter(formats(audit).iter().zip(passes).map(|(it, pass)| it.contains(pass)));
+        let shows_pass = |audit| {
+            Vec::from_iter(formats(audit).iter().zip(passes).map(|(output, pass)| output.contains(pass)))
+        };
         let complete = audit.clone();
         audit.interrupted = true;
         assert_eq!((shows_pass(&complete), shows_pass(&audit)), (vec![true; 6], vec![false; 6]));
@@ -176,7 +177,7 @@ fn user_text_stays_text() {
     set(&mut audit, Check::Quorum, Status::NotTested, TEXT);
     (audit.library, audit.server, audit.notes) = (TEXT.into(), Some(TEXT.into()), vec![TEXT.into()]);
     (audit.adapter_errors, audit.trace) = (vec![(TEXT.into(), 1)], vec![step(0, TEXT, TEXT, TEXT)]);
-    audit.results.iter_mut().for_each(|it| it.evidence.clone_from(&audit.trace));
+    audit.results.iter_mut().for_each(|result| result.evidence.clone_from(&audit.trace));
 
     let [terminal, long, markdown, junit, page, json] = formats(&audit);
     for output in [&terminal, &long, &markdown, &junit, &page] {
@@ -188,7 +189,7 @@ fn user_text_stays_text() {
     for markup in ["<b>x", "|[a]", "\n# forged", "]]>"] {
         assert!(!markdown.contains(markup), "{markup} is in\n{markdown}");
     }
-    assert!([junit, page].iter().all(|it| !it.contains("<b>x") && !it.contains("forged ]]>")));
+    assert!([junit, page].iter().all(|output| !output.contains("<b>x") && !output.contains("forged ]]>")));
     assert_eq!(serde_json::from_str::<Value>(&json).unwrap()["library"], TEXT);
 }
 
@@ -202,7 +203,7 @@ fn a_crash_of_the_adapter_is_not_blamed_on_the_machine() {
         &audit,
         "Undecided: recovery. The client exited or broke the protocol. The library may",
     );
-    assert!(formats(&audit).iter().all(|it| !unwrapped(it).contains("busy machine")));
+    assert!(formats(&audit).iter().all(|output| !unwrapped(output).contains("busy machine")));
 }
 
 #[test]
@@ -227,6 +228,6 @@ fn an_elections_card_has_only_its_own_checks_and_what_was_not_tried() {
 fn no_client_suffers_a_fault_that_the_evidence_does_not_have() {
     let mut audit = broken();
     assert!(markdown(&audit).contains("suffers the fault"));
-    audit.results.iter_mut().for_each(|it| it.evidence.retain(|step| step.actor != "fault"));
-    assert!(formats(&audit).iter().all(|it| !unwrapped(it).contains("suffers")));
+    audit.results.iter_mut().for_each(|result| result.evidence.retain(|step| step.actor != "fault"));
+    assert!(formats(&audit).iter().all(|output| !unwrapped(output).contains("suffers")));
 }

@@ -18,7 +18,7 @@ fn config(scenario: &str, lock: &str, set: &[&str]) -> RunConfig {
     set.iter().for_each(|flag| scenario.set(flag).unwrap());
     let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("ledger").unwrap());
     let with = |fence| scenario.run_config(Row { lock, fence, workload }, 1);
-    let fenced = lock.tokens.then(|| with(FenceMode::ReadWrite)).filter(|it| it.conflict().is_none());
+    let fenced = lock.tokens.then(|| with(FenceMode::ReadWrite)).filter(|config| config.conflict().is_none());
     fenced.unwrap_or_else(|| with(FenceMode::Off))
 }
 
@@ -40,12 +40,13 @@ impl Seen {
 
     fn state(&self, node: &str, time_ns: u64) -> &Value {
         let node = self.output.header.nodes.iter().position(|name| name == node).unwrap();
-        let is_earlier = |it: &&Value| it["node"] == node && it["at"].as_u64().unwrap() <= time_ns / 1_000;
+        let is_earlier =
+            |state: &&Value| state["node"] == node && state["at"].as_u64().unwrap() <= time_ns / 1_000;
         self.all("states").iter().rfind(is_earlier).unwrap()
     }
 
     fn first_grant_ns(&self) -> u64 {
-        self.output.entries.iter().find(|it| matches!(it.event, Event::Grant(_))).unwrap().time_ns
+        self.output.entries.iter().find(|entry| matches!(entry.event, Event::Grant(_))).unwrap().time_ns
     }
 }
 
@@ -57,7 +58,9 @@ fn verify(seen: &Seen, context: &str) -> usize {
         let state = |node: u32, time_ns| seen.state(&header.nodes[node as usize], time_ns);
         match &entry.event {
             Event::Grant(grant) => {
-                let Some(worker) = chronicle.grant(grant.hold).and_then(|it| it.worker) else { continue };
+                let Some(worker) = chronicle.grant(grant.hold).and_then(|recorded| recorded.worker) else {
+                    continue;
+                };
                 let state = state(grant.server.0, entry.time_ns);
                 // A fault may be triggered by the grant itself.
                 if state["status"] == "down" {
@@ -84,7 +87,7 @@ fn verify(seen: &Seen, context: &str) -> usize {
     assert_eq!(ledger["balance"].as_i64().map(i128::from), Some(account.balance), "{context}");
     assert_eq!(ledger["debits"], account.debits.len(), "{context}");
     let mut leaders = BTreeMap::new();
-    for state in seen.all("states").iter().filter(|it| it["role"] == "leader") {
+    for state in seen.all("states").iter().filter(|state| state["role"] == "leader") {
         let leader = leaders.entry(state["term"].as_u64().unwrap()).or_insert(&state["node"]);
         assert_eq!(*leader, &state["node"], "{context}");
     }
@@ -103,7 +106,7 @@ fn slow_observation_changes_no_run_and_agrees_with_its_history() {
             assert!(plain.entries == seen.output.entries, "{context}");
             assert_eq!(plain.engine_digest, seen.output.engine_digest, "{context}");
             grants += verify(&seen, &context);
-            assert!(seen.all("messages").iter().all(|it| it["label"] != "message"), "{context}");
+            assert!(seen.all("messages").iter().all(|message| message["label"] != "message"), "{context}");
         }
         assert_eq!(grants > 0, lock.name != "none", "{}", lock.name);
     }
@@ -132,18 +135,18 @@ fn a_grant_is_replicated_and_synced_only_when_it_is() {
 #[test]
 fn a_minority_shows_its_owner_and_a_session_shows_no_lease() {
     let seen = Seen::of(&config("redlock-restart", "redlock", &["jobs=1", "down=10s"]));
-    assert!(seen.all("states").iter().all(|it| it["owner"] != "unknown"));
-    let is_minority = |it: &Value| it["owner"] == "client-1" && it["at"].as_u64() < Some(10_000_000);
+    assert!(seen.all("states").iter().all(|state| state["owner"] != "unknown"));
+    let is_minority = |state: &Value| state["owner"] == "client-1" && state["at"].as_u64() < Some(10_000_000);
     assert!(seen.all("states").iter().any(is_minority), "client-1 has no majority before 10 s");
     let seen = Seen::of(&config("database-pause", "postgres-for-update", &["jobs=1"]));
-    assert!(seen.all("states").iter().all(|it| it["expires"].is_null()));
-    assert!(seen.all("states").iter().any(|it| it["role"] == "holder"));
+    assert!(seen.all("states").iter().all(|state| state["expires"].is_null()));
+    assert!(seen.all("states").iter().any(|state| state["role"] == "holder"));
 }
 
 #[test]
 fn a_client_shows_its_belief_after_the_server_has_moved_on() {
     let seen = Seen::of(&config("gc-pause", "redis", &["pause=15s"]));
-    let paused = seen.all("states").iter().find(|it| it["status"] == "paused").unwrap();
+    let paused = seen.all("states").iter().find(|state| state["status"] == "paused").unwrap();
     let name = &seen.output.header.nodes[paused["node"].as_u64().unwrap() as usize];
     let late_ns = (paused["expires"].as_u64().unwrap() + 1_000_000) * 1_000;
     assert_eq!(seen.state(name, late_ns)["role"], "holder");
@@ -153,12 +156,15 @@ fn a_client_shows_its_belief_after_the_server_has_moved_on() {
 #[test]
 fn messages_to_a_dead_server_never_arrive_and_polls_are_flagged() {
     let seen = Seen::of(&config("failover", "etcd", &[]));
-    let down = seen.all("states").iter().find(|it| it["status"] == "down").unwrap();
-    let is_late = |it: &&Value| it["to"] == down["node"] && it["sent"].as_u64() > down["at"].as_u64();
-    let arrived: Vec<_> = seen.all("messages").iter().filter(is_late).map(|it| &it["arrived"]).collect();
-    assert!(!arrived.is_empty() && arrived.iter().all(|it| it.is_null()));
+    let down = seen.all("states").iter().find(|state| state["status"] == "down").unwrap();
+    let is_late =
+        |message: &&Value| message["to"] == down["node"] && message["sent"].as_u64() > down["at"].as_u64();
+    let arrived: Vec<_> =
+        seen.all("messages").iter().filter(is_late).map(|message| &message["arrived"]).collect();
+    assert!(!arrived.is_empty() && arrived.iter().all(|time| time.is_null()));
     let count = |seen: &Seen, label: &str, is_flagged: bool| {
-        let matches = |it: &&Value| it["label"] == label && (it["heartbeat"] == true) == is_flagged;
+        let matches =
+            |message: &&Value| message["label"] == label && (message["heartbeat"] == true) == is_flagged;
         seen.all("messages").iter().filter(matches).count()
     };
     assert!(count(&seen, "vote", false) >= 2 && count(&seen, "heartbeat", false) == 0);
@@ -174,14 +180,16 @@ fn messages_to_a_dead_server_never_arrive_and_polls_are_flagged() {
 fn narratives_agree_with_the_observed_leaders() {
     let text = |scenario, lock, seed| {
         let (scenario, workload) = (builtin::load(scenario).unwrap(), catalogue::workload("ledger").unwrap());
-        let row = scenario.rows().into_iter().find(|it| it.lock.name == lock);
+        let row = scenario.rows().into_iter().find(|row| row.lock.name == lock);
         let lock = catalogue::lock(lock).unwrap();
         let config = scenario.run_config(row.unwrap_or(Row { lock, fence: FenceMode::Off, workload }), seed);
         let (output, cluster) = record(&config);
         let result = runner::judge(&config, &output).unwrap();
         let story = Story::observed(Baseline::new(&scenario, &config, &result), &output, &cluster, None);
-        let steps = story.steps().iter().map(|it| format!("{} {}", it.actor, it.text));
-        steps.chain(story.ending().iter().flat_map(|it| it.paragraphs.clone())).collect::<Vec<_>>().join("\n")
+        let steps = story.steps().iter().map(|step| format!("{} {}", step.actor, step.text));
+        let ending = story.ending();
+        let paragraphs = ending.iter().flat_map(|ending| ending.paragraphs.clone());
+        steps.chain(paragraphs).collect::<Vec<_>>().join("\n")
     };
     let lost = text("lost-quorum", "etcd", 0);
     assert!(lost.contains("now leads, and does not know") && !lost.contains("is replaced by"), "{lost}");
@@ -196,7 +204,7 @@ fn a_window_starts_with_every_node_and_is_bounded() {
     let json = |from_ns, to_ns| serde_json::from_str::<Value>(&cluster.to_json(from_ns, to_ns)).unwrap();
     let instant = json(500_000_000, 500_000_000);
     let states = instant["states"].as_array().unwrap();
-    assert!(states.len() == output.header.nodes.len() && states.iter().all(|it| it["at"] == 500_000));
+    assert!(states.len() == output.header.nodes.len() && states.iter().all(|state| state["at"] == 500_000));
     assert_eq!(instant["cuts"].as_array().unwrap().len(), 8);
     let whole = json(0, u64::MAX);
     assert!(whole["messages"].as_array().unwrap().len() == 1_500 && whole["omitted"].as_u64() > Some(0));

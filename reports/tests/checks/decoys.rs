@@ -38,7 +38,7 @@ const DECOYS: [(&str, &str); 5] = [
 ];
 
 fn story(lock: &str, parameters: &str, faults: &[String], seed: u64) -> String {
-    let faults = Vec::from_iter(faults.iter().map(|it| format!("{{ {it} }}"))).join(", ");
+    let faults = Vec::from_iter(faults.iter().map(|fault| format!("{{ {fault} }}"))).join(", ");
     let file = format!(
         "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = '{lock}'\nworkloads = 'ledger'\nfences = 'off'\n\
          parameters = {{ {parameters} }}\nfaults = [{faults}]"

@@ -57,8 +57,10 @@ fn only_a_failover_after_the_lease_is_harmless() {
 
 /// Asserts that a run's narrative has steps that contain these texts, in this order.
 fn assert_steps(take: &Take, texts: &[&str]) {
-    let line = |it: &Step| format!("{} {} {}", it.actor, it.text, it.note.as_deref().unwrap_or_default());
-    let lines: Vec<String> = take.story().steps().iter().map(|it| line(it).replace('\u{a0}', " ")).collect();
+    let line =
+        |step: &Step| format!("{} {} {}", step.actor, step.text, step.note.as_deref().unwrap_or_default());
+    let lines: Vec<String> =
+        take.story().steps().iter().map(|step| line(step).replace('\u{a0}', " ")).collect();
     let mut rest = lines.iter();
     for text in texts {
         assert!(rest.any(|line| line.contains(text)), "{text}: {lines:#?}");
@@ -66,15 +68,16 @@ fn assert_steps(take: &Take, texts: &[&str]) {
 }
 
 fn takes(name: &str, set: &[&str]) -> (Take, Take) {
-    find(name).unwrap().1.run(&Vec::from_iter(set.iter().map(|it| (*it).to_owned()))).unwrap()
+    find(name).unwrap().1.run(&Vec::from_iter(set.iter().map(|setting| (*setting).to_owned()))).unwrap()
 }
 
 #[test]
 fn an_unsynced_grant_and_its_token_are_issued_again() {
     let (before, after) = takes("lost-fsync", &[]);
     assert_steps(&before, &["token 3", "LOSES POWER", "not on disk", "RESTARTS", "also had token 3"]);
-    let time_ms =
-        |text| before.story().steps().iter().find(|it| it.text.contains(text)).unwrap().time_ns / 1_000_000;
+    let time_ms = |text| {
+        before.story().steps().iter().find(|step| step.text.contains(text)).unwrap().time_ns / 1_000_000
+    };
     assert_eq!(time_ms("LOSES POWER") - time_ms("acquires"), 39);
     assert!(time_ms("RESTARTS") - time_ms("LOSES POWER") < 500);
     assert_eq!(after.analysis.counts.double_holders, 0);

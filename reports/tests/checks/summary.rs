@@ -263,7 +263,8 @@ fn an_interrupted_run_is_reported_and_not_judged() {
 #[test]
 fn a_variant_without_the_fault_is_judged() {
     let scenario = builtin::find("etcd-jepsen-343").unwrap().scenario().unwrap();
-    let (_, calm) = scenario.variations().unwrap().into_iter().find(|it| it.0 == "pause=0s").unwrap();
+    let (_, calm) =
+        scenario.variations().unwrap().into_iter().find(|(label, _)| label == "pause=0s").unwrap();
     let selection = fencepost_scenarios::selection::Selection::all(&calm).at_most(1);
     let results =
         fencepost_scenarios::runner::run_scenario(&calm, &selection, &Default::default(), &|| {}).unwrap();

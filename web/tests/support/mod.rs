@@ -26,7 +26,7 @@ pub fn built(file: &str) -> PathBuf {
 }
 
 pub fn one_of_each_family() -> impl Iterator<Item = &'static LockInfo> {
-    catalogue::families().flat_map(|family| catalogue::locks().into_iter().find(|it| it.family == family))
+    catalogue::families().flat_map(|family| catalogue::locks().into_iter().find(|lock| lock.family == family))
 }
 
 pub fn fragment(setup: &Value) -> String {

@@ -20,7 +20,8 @@ fn failing(server: &str, checks: &[Check]) -> Audit {
 #[track_caller]
 fn opened(audit: &Audit) -> (Design, String) {
     let file = DesignFile::new(audit).unwrap();
-    let design = Design::parse("audit.toml", &file.text).unwrap_or_else(|it| panic!("{it}\n{}", file.text));
+    let design =
+        Design::parse("audit.toml", &file.text).unwrap_or_else(|error| panic!("{error}\n{}", file.text));
     (design, file.warnings[1..].join("\n"))
 }
 
@@ -40,30 +41,32 @@ fn slow_review_opens_every_behaviour_and_never_gets_a_stronger_client() {
     let leases = [(None, None), (Some(1_000), None), (Some(1_000), Some(333)), (Some(2_000), Some(1_340))];
     let losses =
         [LossDetection::None, LossDetection::Renewal, LossDetection::Deadline, LossDetection::Server];
-    for (server, (lease, period)) in SERVERS.iter().flat_map(|server| leases.map(|it| (server, it))) {
+    for (server, (lease, period)) in SERVERS.iter().flat_map(|server| leases.map(|timing| (server, timing))) {
         // These bits cover every pair of the three switches.
         for (loss, bits) in losses.iter().flat_map(|loss| [0, 3, 5, 6].map(|bits| (*loss, bits))) {
             let mut audit = failing(server, &[]);
             set(&mut audit, Check::TokenOrder, Status::Passed, "");
-            let it = &mut audit.behaviour;
-            (it.lease, it.renews, it.renewal_period) = (lease.map(ms), period.is_some(), period.map(ms));
-            (it.loss_detection, it.has_tokens, it.resends) = (loss, bits & 1 != 0, Some(bits & 2 != 0));
-            (it.request_timeout, it.retry_delay) =
+            let behaviour = &mut audit.behaviour;
+            (behaviour.lease, behaviour.renews, behaviour.renewal_period) =
+                (lease.map(ms), period.is_some(), period.map(ms));
+            (behaviour.loss_detection, behaviour.has_tokens, behaviour.resends) =
+                (loss, bits & 1 != 0, Some(bits & 2 != 0));
+            (behaviour.request_timeout, behaviour.retry_delay) =
                 ((bits & 4 != 0).then(|| ms(250)), (bits & 4 != 0).then(|| ms(9)));
 
             let (design, differences) = opened(&audit);
-            let ([_, check, token], it) = (design.behaviour(), &audit.behaviour);
-            let context = format!("{server}: {it:?}\n{differences}");
-            assert!(design.renews() == it.renews || differences.contains("has no lease"), "{context}");
+            let ([_, check, token], measured) = (design.behaviour(), &audit.behaviour);
+            let context = format!("{server}: {measured:?}\n{differences}");
+            assert!(design.renews() == measured.renews || differences.contains("has no lease"), "{context}");
             assert!(
-                (token == "fencing token") == it.has_tokens || differences.contains("tokens=on"),
+                (token == "fencing token") == measured.has_tokens || differences.contains("tokens=on"),
                 "{context}"
             );
             let is_weak = matches!(loss, LossDetection::None | LossDetection::Renewal);
             assert!(!is_weak || check == "no deadline check", "{context}");
             let resends =
                 design.row().lock.client_name() == "redis-command-retry" || differences.contains("resends");
-            assert_eq!(Some(resends), it.resends, "{context}");
+            assert_eq!(Some(resends), measured.resends, "{context}");
         }
     }
 }
@@ -80,11 +83,12 @@ fn slow_every_failed_check_is_modelled_or_declared() {
             audit.behaviour.lease = audit.behaviour.lease.filter(|_| has_lease);
             audit.allow(checks);
             let (text, (design, differences)) = (DesignFile::new(&audit).unwrap().text, opened(&audit));
-            for name in checks.iter().filter(|it| !by_parameter.contains(it)).map(|it| it.name()) {
+            for name in checks.iter().filter(|check| !by_parameter.contains(check)).map(|check| check.name())
+            {
                 let is_modelled = text.contains(&format!("stands for the finding {name}."));
                 assert_ne!(is_modelled, differences.contains(&format!("fails the check {name},")), "{text}");
             }
-            if checks.iter().any(|it| by_parameter[1..].contains(it)) {
+            if checks.iter().any(|check| by_parameter[1..].contains(check)) {
                 assert_eq!(design.behaviour()[1], "no deadline check", "{text}");
             }
         }
@@ -126,7 +130,9 @@ fn the_lease_of_an_advisory_lock_is_an_idle_timeout() {
 
 #[test]
 fn unsound_tokens_never_reach_a_fence_as_sound_ones() {
-    for (server, status) in SERVERS.iter().flat_map(|it| [(it, Status::Failed), (it, Status::Inconclusive)]) {
+    for (server, status) in
+        SERVERS.iter().flat_map(|server| [(server, Status::Failed), (server, Status::Inconclusive)])
+    {
         let mut audit = failing(server, &[]);
         audit.behaviour.has_tokens = true;
         set(&mut audit, Check::TokenOrder, status, "");

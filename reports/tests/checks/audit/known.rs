@@ -14,7 +14,8 @@ fn failing(adapter: Option<&str>, library: &str, checks: &[Check]) -> Audit {
 
 fn known_failure(audit: &Audit, check: Check) -> Value {
     let document: Value = serde_json::from_str(&json(audit)).unwrap();
-    let result = document["checks"].as_array().unwrap().iter().find(|it| it["name"] == check.name()).unwrap();
+    let result =
+        document["checks"].as_array().unwrap().iter().find(|result| result["name"] == check.name()).unwrap();
     result.get("known_failure").unwrap().clone()
 }
 
@@ -99,7 +100,7 @@ fn a_result_without_an_entry_has_no_label() {
         (undecided, Exclusion),
     ] {
         assert_eq!(known_failure(&audit, check), Value::Null, "{}", audit.library);
-        for output in formats(&audit).map(|it| unwrapped(&it).to_lowercase()) {
+        for output in formats(&audit).map(|output| unwrapped(&output).to_lowercase()) {
             let labels = ["known bug", "safety bug", "documented limit", "safety limit"];
             assert!(labels.iter().all(|label| !output.contains(label)), "{output}");
         }

@@ -12,7 +12,7 @@ pub fn step(ms: u64, actor: &str, action: &str, result: &str) -> Step {
 }
 
 pub fn set(audit: &mut Audit, check: Check, status: Status, explanation: &str) {
-    let result = audit.results.iter_mut().find(|it| it.check == check).unwrap();
+    let result = audit.results.iter_mut().find(|result| result.check == check).unwrap();
     (result.status, result.explanation) = (status, explanation.into());
 }
 
@@ -23,16 +23,17 @@ pub fn clean() -> Audit {
     (audit.library, audit.experiments) = ("mylock 2.1".into(), 31);
     (audit.server_kind, audit.server) = ("redis".into(), Some("Redis 7.0.15".into()));
     audit.results =
-        Check::ALL.iter().map(|it| CheckResult::new(*it, Status::Passed, String::new())).collect();
+        Check::ALL.iter().map(|check| CheckResult::new(*check, Status::Passed, String::new())).collect();
     set(&mut audit, Check::TokenOrder, Status::NotTested, "A grant has no token.");
     set(&mut audit, Check::Quorum, Status::NotTested, "There is only one server.");
     set(&mut audit, Check::Fencing, Status::Failed, "A paused holder overlaps with the next one.");
     audit.trace = vec![step(1, "A", "SET {lock} a1 NX PX 1000", "OK"), step(9, "A", "release", "")];
     audit.adapter_errors = vec![("Connection reset by peer".into(), 7)];
-    let it = &mut audit.behaviour;
-    (it.requested_lease, it.requested_retry, it.lease) = (ms(1_000), ms(25), Some(ms(998)));
-    (it.renews, it.renewal_period, it.retry_delay) = (true, Some(ms(335)), Some(ms(26)));
-    (it.resends, it.request_timeout, it.loss_detection) =
+    let behaviour = &mut audit.behaviour;
+    (behaviour.requested_lease, behaviour.requested_retry, behaviour.lease) =
+        (ms(1_000), ms(25), Some(ms(998)));
+    (behaviour.renews, behaviour.renewal_period, behaviour.retry_delay) = (true, Some(ms(335)), Some(ms(26)));
+    (behaviour.resends, behaviour.request_timeout, behaviour.loss_detection) =
         (Some(false), Some(ms(250)), LossDetection::Deadline);
     audit
 }
@@ -61,7 +62,7 @@ pub fn broken() -> Audit {
         "Timeout reading from socket",
         "RuntimeError: a message that is too long for one line of the card, and is cut",
     ];
-    audit.adapter_errors.extend(errors.into_iter().chain(["LockError"]).map(|it| (it.into(), 2)));
+    audit.adapter_errors.extend(errors.into_iter().chain(["LockError"]).map(|error| (error.into(), 2)));
     audit.notes = vec!["The library rounds its lease to whole seconds.".into()];
     audit
 }

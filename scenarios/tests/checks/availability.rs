@@ -32,10 +32,12 @@ fn with(mut scenario: Scenario, settings: &str) -> Scenario {
 fn assert_exit(scenario: &Scenario, required: &str, expected: Exit) {
     let mut results =
         run_scenario(scenario, &Selection::all(scenario).at_most(2), &Options::default(), &|| {}).unwrap();
-    let required: Vec<_> = required.split_whitespace().map(|it| Requirement::parse(it).unwrap()).collect();
+    let required: Vec<_> =
+        required.split_whitespace().map(|text| Requirement::parse(text).unwrap()).collect();
     judge::defer_to(&required, &mut results);
     let failures = judge::requirements(&required, &results);
-    let found: Vec<_> = failures.iter().map(|it| (it.row_name(), &it.key, &it.found)).collect();
+    let found: Vec<_> =
+        failures.iter().map(|failure| (failure.row_name(), &failure.key, &failure.found)).collect();
     assert_eq!(judge::exit(&results, &failures), expected, "{}: {found:?}", scenario.locks[0].name);
 }
 
@@ -76,7 +78,8 @@ fn an_expectation_on_an_outage_can_fail() {
     let fault = format!("{KILL_HOLDER}\n[[expect]]\noutage_max_ms = '<9000'\noutage_p50_ms = '<11000'");
     let scenario = scenario("redis", "ledger", &fault, "");
     let results = run_all(&scenario);
-    let keys: Vec<_> = judge::expectations(&scenario, &results).into_iter().map(|it| it.key).collect();
+    let keys: Vec<_> =
+        judge::expectations(&scenario, &results).into_iter().map(|failure| failure.key).collect();
     assert_eq!(keys, ["outage_max_ms"]);
 }
 

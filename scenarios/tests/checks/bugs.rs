@@ -82,7 +82,7 @@ fn bugs(system: &System) -> BTreeMap<u32, Bug> {
         let scenario = Scenario::parse(&name, &name, &text).unwrap_or_else(|error| panic!("{error}"));
         (number, Bug { file: format!("{}/{name}", system.directory), reports: reports.to_owned(), scenario })
     };
-    paths.filter(|path| path.extension().is_some_and(|it| it == "toml")).map(load).collect()
+    paths.filter(|path| path.extension().is_some_and(|extension| extension == "toml")).map(load).collect()
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn page() -> String {
 #[test]
 fn page_lists_every_bug() {
     for system in SYSTEMS {
-        let unreproduced = system.unreproduced.iter().map(|it| it.0);
+        let unreproduced = system.unreproduced.iter().map(|(number, ..)| *number);
         let mut numbers: Vec<u32> = bugs(system).into_keys().chain(unreproduced).collect();
         numbers.sort();
         assert!(numbers.iter().copied().eq(1..=numbers.len() as u32), "{}: {numbers:?}", system.name);

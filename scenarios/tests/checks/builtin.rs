@@ -32,8 +32,11 @@ fn every_row_has_expectations_for_anomalies_and_blame() {
     for builtin in builtin::all() {
         let scenario = builtin.scenario().unwrap();
         for row in scenario.rows() {
-            let keys: BTreeSet<&str> =
-                scenario.expectations_of(row).flat_map(|it| &it.checks).map(Check::key).collect();
+            let keys: BTreeSet<&str> = scenario
+                .expectations_of(row)
+                .flat_map(|expectation| &expectation.checks)
+                .map(Check::key)
+                .collect();
             let context = format!(
                 "{}: {} × {} × {}",
                 builtin.name,
@@ -50,7 +53,7 @@ fn every_row_has_expectations_for_anomalies_and_blame() {
 
 #[test]
 fn builtins_are_found_by_name() {
-    let names: Vec<&str> = builtin::all().iter().map(|it| it.name).collect();
+    let names: Vec<&str> = builtin::all().iter().map(|builtin| builtin.name).collect();
     assert_eq!(names.first().zip(names.last()), Some((&"gc-pause", &"calm")));
     for name in names {
         assert_eq!(builtin::find(name).unwrap().name, name);

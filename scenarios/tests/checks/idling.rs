@@ -7,14 +7,14 @@ use fencepost_models::harness::run::{run, run_watched};
 use fencepost_scenarios::{Liveness, Scenario, runner};
 
 #[derive(Clone, Copy, Debug)]
-struct Outcome {
+struct RunSummary {
     double_holders: u64,
     outage_s: u64,
     is_finished: bool,
 }
 
 /// Returns the outcome of each seed, with everything simulated and with skips. The last fault strikes after 100 s.
-fn outcomes(lock: &str, fault: &str, settings: &str, seeds: u64) -> [Vec<Outcome>; 2] {
+fn outcomes(lock: &str, fault: &str, settings: &str, seeds: u64) -> [Vec<RunSummary>; 2] {
     ["all", "skip"].map(|idling| {
         let text = format!(
             "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = '{lock}'\nworkloads = 'ledger'\nfences = 'off'\n\
@@ -22,14 +22,14 @@ fn outcomes(lock: &str, fault: &str, settings: &str, seeds: u64) -> [Vec<Outcome
         );
         let mut scenario = Scenario::parse("t", "t.toml", &text).unwrap();
         let usual = format!("clients=2 jobs=1 lease=4min work=150s limit=30min give_up_after=1h idling={idling}");
-        usual.split(' ').chain(settings.split_whitespace()).for_each(|it| scenario.set(it).unwrap());
+        usual.split(' ').chain(settings.split_whitespace()).for_each(|setting| scenario.set(setting).unwrap());
         let outcome = |seed| {
             let config = scenario.run_config(scenario.rows()[0], seed);
             let output = run(&config);
             let result = runner::judge(&config, &output).unwrap();
             assert!(!result.struck.contains(&false), "{lock}: {fault}");
             let liveness = Liveness::of(&config, &output, &result.analysis);
-            Outcome {
+            RunSummary {
                 double_holders: result.analysis.counts.double_holders,
                 outage_s: liveness.longest_outage_ns() / 1_000_000_000,
                 is_finished: !liveness.is_unfinished,
@@ -42,7 +42,7 @@ fn outcomes(lock: &str, fault: &str, settings: &str, seeds: u64) -> [Vec<Outcome
 /// The second client must get its turn, which it cannot unless whatever stopped was replaced.
 #[track_caller]
 fn assert_same(lock: &str, fault: &str, settings: &str, tolerance_s: u64) {
-    let [all, skipped] = outcomes(lock, fault, settings, 1).map(|it| it[0]);
+    let [all, skipped] = outcomes(lock, fault, settings, 1).map(|runs| runs[0]);
     let is_same = all.double_holders == skipped.double_holders
         && all.outage_s.abs_diff(skipped.outage_s) <= tolerance_s;
     assert!(is_same && all.is_finished && skipped.is_finished, "{lock}, {fault}: {all:?}, {skipped:?}");
@@ -79,10 +79,10 @@ fn a_waiter_does_not_repeat_its_watch() {
             );
             let mut scenario = Scenario::parse("t", "t.toml", &text).unwrap();
             let settings = format!("clients={clients} jobs=1 lease=24h work=7h limit=20h give_up_after=20h idling=skip");
-            settings.split(' ').for_each(|it| scenario.set(it).unwrap());
+            settings.split(' ').for_each(|setting| scenario.set(setting).unwrap());
             let (config, steps) = (scenario.run_config(scenario.rows()[0], 0), Rc::new(Cell::new(0_u64)));
             let counter = steps.clone();
-            let output = run_watched(&config, Rc::new(move |_, _| counter.update(|it| it + 1)));
+            let output = run_watched(&config, Rc::new(move |_, _| counter.update(|count| count + 1)));
             let analysis = runner::judge(&config, &output).unwrap().analysis;
             assert!(!Liveness::of(&config, &output, &analysis).is_unfinished, "{lock}");
             steps.get()
@@ -121,8 +121,9 @@ fn a_rebooted_server_detects_a_failure_in_time() {
 #[test]
 fn a_deposed_leader_still_revokes_live_leases() {
     let fault = "kind = 'pause', target = 'leader', duration = '5min'";
-    let broken =
-        |lock| outcomes(lock, fault, "work=10min", 6).map(|it| it.iter().any(|it| it.double_holders > 0));
+    let broken = |lock| {
+        outcomes(lock, fault, "work=10min", 6).map(|runs| runs.iter().any(|run| run.double_holders > 0))
+    };
     assert_eq!((broken("etcd-3.4.3"), broken("etcd")), ([true; 2], [false; 2]));
 }
 
@@ -130,7 +131,7 @@ fn a_deposed_leader_still_revokes_live_leases() {
 #[test]
 fn no_heartbeat_is_skipped_on_a_lossy_link() {
     let fault = "kind = 'lose-packets', target = 'all servers', percent = 70, duration = '6min'";
-    let [all, skipped] =
-        outcomes("redis-cluster", fault, "work=8min", 4).map(|it| it.iter().any(|it| it.double_holders > 0));
+    let [all, skipped] = outcomes("redis-cluster", fault, "work=8min", 4)
+        .map(|runs| runs.iter().any(|run| run.double_holders > 0));
     assert!(all && skipped, "{all}, {skipped}");
 }

@@ -28,7 +28,7 @@ impl Section {
 
     /// Builds a file with the required keys, and with `key` set to `value` or omitted.
     fn with(&self, key: &Key, value: Option<&str>) -> String {
-        let others = self.needed().filter(|it| it.name != key.name).map(Key::line);
+        let others = self.needed().filter(|other| other.name != key.name).map(Key::line);
         let own = value.map(|value| format!("{} = {value}", key.name));
         (self.file)(&others.chain(own).collect::<Vec<_>>())
     }
@@ -100,7 +100,7 @@ fn an_alias_can_replace_its_key_but_not_accompany_it() {
         for key in &section.keys {
             let Some(alias) = key.alias() else { continue };
             let mut lines: Vec<_> =
-                section.needed().filter(|it| it.name != key.name).map(Key::line).collect();
+                section.needed().filter(|other| other.name != key.name).map(Key::line).collect();
             lines.push(Key { name: alias, ..*key }.line());
             let (old, new) = ((section.file)(&lines), section.with(key, Some(key.example)));
             assert!(parse(&old).unwrap().says_the_same_as(&parse(&new).unwrap()), "{old}");

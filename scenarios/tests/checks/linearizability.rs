@@ -38,8 +38,8 @@ fn the_lock_and_the_ledger_are_judged_separately_from_client_events_alone() {
         ("restored-backup redis off ledger", Illegal, Ok),
     ] {
         let (mut output, analysis) = simulate(row);
-        output.entries.retain(|it| {
-            !matches!(it.event, Event::Grant(_) | Event::Renew(_) | Event::End(_) | Event::Apply(_))
+        output.entries.retain(|entry| {
+            !matches!(entry.event, Event::Grant(_) | Event::Renew(_) | Event::End(_) | Event::Apply(_))
         });
         let result = check(&output.header, &output.entries);
         assert_eq!((result.lock, result.ledger), (lock, ledger), "{row}");
@@ -106,10 +106,10 @@ proptest! {
 fn a_grant_at_the_instant_of_a_release_is_linearizable() {
     let (mut output, _) = simulate("calm redis off ledger");
     let entries = &mut output.entries;
-    let is_release = |it: &Entry| matches!(&it.event, Event::Invoke(op) if op.f == F::Release);
-    let is_grant = |it: &Entry| matches!(&it.event, Event::Ok(op) if op.f == F::Acquire);
+    let is_release = |entry: &Entry| matches!(&entry.event, Event::Invoke(op) if op.f == F::Release);
+    let is_grant = |entry: &Entry| matches!(&entry.event, Event::Ok(op) if op.f == F::Acquire);
     let mut release = entries.remove(entries.iter().position(is_release).unwrap());
-    let grant = entries.iter().position(|it| it.index > release.index && is_grant(it)).unwrap();
+    let grant = entries.iter().position(|entry| entry.index > release.index && is_grant(entry)).unwrap();
     (release.time_ns, release.index) = (entries[grant].time_ns, entries[grant].index + 1);
     entries.insert(grant + 1, release);
     assert_eq!(check(&output.header, entries).lock, Ok);

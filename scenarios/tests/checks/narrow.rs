@@ -30,13 +30,16 @@ fn slow_every_row_can_be_printed_alone_with_its_expectations() {
             for fences in [&[fence][..], &[]] {
                 let read = narrowed(&scenario, &wanted(&[row.lock.name], fences, &[row.workload.name], None));
                 for own in read.rows() {
-                    let checks = |it: &Scenario| -> Vec<_> {
-                        it.expectations_of(own).flat_map(|it| it.checks.clone()).collect()
+                    let checks = |scenario: &Scenario| -> Vec<_> {
+                        scenario
+                            .expectations_of(own)
+                            .flat_map(|expectation| expectation.checks.clone())
+                            .collect()
                     };
                     assert_eq!(checks(&read), checks(&scenario), "{own:?}");
                 }
-                assert!(read.expectations.iter().all(|it| {
-                    read.rows().iter().any(|row| it.matches(row.lock, row.fence, row.workload))
+                assert!(read.expectations.iter().all(|expectation| {
+                    read.rows().iter().any(|row| expectation.matches(row.lock, row.fence, row.workload))
                 }));
             }
         }

@@ -37,11 +37,11 @@ fn an_existing_value_is_replaced_in_place() {
 #[test]
 fn a_value_that_the_file_leaves_out_is_added() {
     let mut scenario = gc_pause();
-    let lines: Vec<usize> = scenario.expectations.iter().map(|it| it.line).collect();
+    let lines: Vec<usize> = scenario.expectations.iter().map(|expectation| expectation.line).collect();
     scenario.set("timeout=250ms").unwrap();
     scenario.set("clients = 2..5").unwrap();
     assert!(scenario.source_with_overrides().contains("pause = \"8s..20s\"\ntimeout = \"250ms\"\n"));
-    assert_eq!(scenario.expectations.iter().map(|it| it.line).collect::<Vec<_>>(), lines);
+    assert_eq!(scenario.expectations.iter().map(|expectation| expectation.line).collect::<Vec<_>>(), lines);
     assert!(reread(&scenario).says_the_same_as(&scenario));
 }
 
@@ -133,12 +133,12 @@ fn assert_saved_as_set(scenario: &mut Scenario, flag: &str) -> Result<(), SetErr
     let (saved, context) = (reread(scenario), format!("{} with {flag}", scenario.name));
     assert!(saved.says_the_same_as(scenario), "{context}");
     for lock in scenario.placed_locks() {
-        let values = |it: &Scenario| {
-            let parameters = it.parameters_of(lock).iter();
-            Vec::from_iter(
-                parameters
-                    .map(|it| (it.name.clone(), it.kind, it.written.clone(), it.origin == Origin::Default)),
-            )
+        let values = |scenario: &Scenario| {
+            let parameters = scenario.parameters_of(lock).iter();
+            Vec::from_iter(parameters.map(|parameter| {
+                let is_default = parameter.origin == Origin::Default;
+                (parameter.name.clone(), parameter.kind, parameter.written.clone(), is_default)
+            }))
         };
         assert_eq!(values(&saved), values(scenario), "{context}");
     }
@@ -151,8 +151,8 @@ fn slow_every_override_of_a_built_in_scenario_is_saved_as_it_ran() {
     let (mut accepted, mut unfit) = (0, 0);
     for builtin in builtin::all() {
         let mut scenario = builtin.scenario().unwrap();
-        let given = scenario.parameters.iter().filter(|it| it.origin != Origin::Default);
-        let names = Vec::from_iter(given.map(|it| it.name.clone()));
+        let given = scenario.parameters.iter().filter(|parameter| parameter.origin != Origin::Default);
+        let names = Vec::from_iter(given.map(|parameter| parameter.name.clone()));
         let values = ["0", "01", "2..3", "-1", "0s", "-1s", "1s..2s"];
         let flags = names.iter().flat_map(|name| values.map(|value| format!("{name}={value}")));
         for flag in flags.chain(["tokens=off", "etcd_servers=5", "clients=1", "limit=1h"].map(String::from)) {

@@ -8,7 +8,7 @@ const SEEDS: u64 = 12;
 /// Returns one of the variants that the scenario file lists.
 fn jepsen(settings: &str) -> Scenario {
     let scenario = builtin::find("etcd-jepsen-343").unwrap().scenario().unwrap();
-    scenario.variations().unwrap().into_iter().find(|(it, _)| it == settings).unwrap().1
+    scenario.variations().unwrap().into_iter().find(|(label, _)| label == settings).unwrap().1
 }
 
 /// Returns the share of acknowledged updates that were lost.

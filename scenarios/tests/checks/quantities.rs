@@ -101,7 +101,7 @@ proptest! {
     #[test]
     fn a_word_is_one_of_the_choices(word in "[a-z.]{0,8}") {
         let words = &["forget", "ask", "redo"];
-        let found = words.iter().position(|it| *it == word);
+        let found = words.iter().position(|known| *known == word);
         let expected = found.map(|index| Span::exactly(index as i64));
         prop_assert_eq!(parse(Kind::Choice(words), &word).ok(), expected);
     }

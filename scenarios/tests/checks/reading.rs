@@ -22,13 +22,16 @@ fn parsed(rest: &str) -> Scenario {
 fn omitted_keys_have_defaults() {
     let scenario = parsed("");
     assert_eq!((scenario.title().as_str(), scenario.story().as_str()), ("A title", "A story."));
-    assert_eq!(scenario.workloads.iter().map(|it| it.name).collect::<Vec<_>>(), ["ledger", "invoice"]);
+    assert_eq!(
+        scenario.workloads.iter().map(|workload| workload.name).collect::<Vec<_>>(),
+        ["ledger", "invoice"]
+    );
     assert_eq!((scenario.fences.clone(), scenario.seeds.default), (None, 300));
     assert!(scenario.faults.is_empty() && scenario.expectations.is_empty());
 
     let parameters = &scenario.parameters;
-    let is_known = |it: &&KnownParameter| it.family.is_none_or(|family| family.name == "redis");
-    let known: Vec<_> = KNOWN.iter().filter(is_known).map(|it| it.name).collect();
+    let is_known = |known: &&KnownParameter| known.family.is_none_or(|family| family.name == "redis");
+    let known: Vec<_> = KNOWN.iter().filter(is_known).map(|known| known.name).collect();
     assert_eq!(parameters.names().collect::<Vec<_>>(), known);
     assert_eq!(parameters.clients(), Span::exactly(3));
     assert_eq!(parameters.jobs(), Span::exactly(4));
@@ -265,7 +268,7 @@ fn each_known_parameter_can_have_its_default() {
         let scenario = parsed(&setting);
         let parameter = scenario.parameters.get(known.name).unwrap();
         assert_eq!(parameter.written, known.default);
-        assert_eq!(Some(parameter.span), parsed("").parameters.get(known.name).map(|it| it.span));
+        assert_eq!(Some(parameter.span), parsed("").parameters.get(known.name).map(|default| default.span));
         assert_eq!(parameter.known(), Some(known));
     }
 }

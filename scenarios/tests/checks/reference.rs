@@ -51,8 +51,10 @@ fn the_examples_meet_their_expectations() {
         let selection = Selection::all(&scenario);
         let results = run_scenario(&scenario, &selection, &Options::default(), &|| {}).unwrap();
         let failures = judge::expectations(&scenario, &results);
-        let messages: Vec<String> =
-            failures.iter().map(|it| format!("{}: {} is {}", it.row_name(), it.key, it.found)).collect();
+        let messages: Vec<String> = failures
+            .iter()
+            .map(|failure| format!("{}: {} is {}", failure.row_name(), failure.key, failure.found))
+            .collect();
         assert_eq!(messages, [""; 0], "{}", scenario.title());
         assert_eq!(judge::exit(&results, &failures), Exit::AsExpected, "{}", scenario.title());
     }

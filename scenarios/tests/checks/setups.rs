@@ -32,8 +32,9 @@ fn a_setup_overrides_the_file_and_set_overrides_both() {
     let values = |scenario: &Scenario| -> Vec<_> {
         let configs = scenario.rows().into_iter().map(|row| scenario.run_config(row, 0));
         configs
-            .map(|it| {
-                (it.lease.as_secs(), Duration::from_nanos(it.faults[0].lasts_ns.unwrap() as u64).as_secs())
+            .map(|config| {
+                let fault_duration = Duration::from_nanos(config.faults[0].lasts_ns.unwrap() as u64);
+                (config.lease.as_secs(), fault_duration.as_secs())
             })
             .collect()
     };

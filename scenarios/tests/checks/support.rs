@@ -21,7 +21,15 @@ pub fn failed_expectations(name: &str, scenario: &Scenario, results: &Results) -
     }
     failures
         .iter()
-        .map(|it| format!("{name}: {}: {} is {}, expected {}", it.row_name(), it.key, it.found, it.expected))
+        .map(|failure| {
+            format!(
+                "{name}: {}: {} is {}, expected {}",
+                failure.row_name(),
+                failure.key,
+                failure.found,
+                failure.expected
+            )
+        })
         .collect()
 }
 

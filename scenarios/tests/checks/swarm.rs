@@ -204,7 +204,7 @@ fn files() -> impl Strategy<Value = File> {
     let numbers = (2..5_u32, 2_000..10_001_u64, (0..2_000_u64, 0..4_000_u64), 0..501_u64);
     let network =
         (select(vec![100, 300, 20_000]), select(vec![1_000, 100, 3_000]), select(vec![0, 200, 50_000]));
-    let retry_writes = select(RETRIES.iter().map(|it| it.0).collect::<Vec<_>>());
+    let retry_writes = select(RETRIES.iter().map(|(name, _)| *name).collect::<Vec<_>>());
     let flawed = FENCES.iter().filter(|fence| fence.is_flawed).map(|fence| fence.name);
     let policies = (select(vec!["forget", "ask", "redo"]), retry_writes, select(flawed.collect::<Vec<_>>()));
     let redis = LOCKS.iter().filter(|lock| lock.family.name == "redis").map(|lock| lock.name);

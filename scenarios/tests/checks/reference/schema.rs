@@ -118,7 +118,7 @@ fn value(value: ValueType) -> Value {
             { "type": "string", "pattern": "^\\s*(=|>=?|<=?)?\\s*[0-9]+\\s*$" },
         ]}),
         ValueType::Parties => {
-            one_or_none(&Party::ALL.iter().map(|it| it.name().to_owned()).collect::<Vec<_>>())
+            one_or_none(&Party::ALL.iter().map(|party| party.name().to_owned()).collect::<Vec<_>>())
         }
         ValueType::Parameters => defined("parameters"),
         ValueType::Faults => json!({ "type": "array", "items": defined("fault") }),
@@ -130,13 +130,15 @@ fn names(names: Names) -> Vec<String> {
     let owned = |names: &mut dyn Iterator<Item = &'static str>| names.map(str::to_owned).collect();
     match names {
         Names::Locks => {
-            let libraries = libraries().iter().map(|it| &it.lock).filter(|lock| !LOCKS.contains(lock));
-            owned(&mut LOCKS.iter().chain(libraries).map(|it| it.name).chain(ALIASES.iter().map(|it| it.0)))
+            let libraries =
+                libraries().iter().map(|library| &library.lock).filter(|lock| !LOCKS.contains(lock));
+            let aliases = ALIASES.iter().map(|(alias, _)| *alias);
+            owned(&mut LOCKS.iter().chain(libraries).map(|lock| lock.name).chain(aliases))
         }
         Names::LocksAndFamilies => {
             let mut all = self::names(Names::Locks);
             for family in
-                LOCKS.iter().flat_map(|it| [it.family.name.to_owned(), format!("{}*", it.family.name)])
+                LOCKS.iter().flat_map(|lock| [lock.family.name.to_owned(), format!("{}*", lock.family.name)])
             {
                 if !all.contains(&family) {
                     all.push(family);
@@ -145,20 +147,20 @@ fn names(names: Names) -> Vec<String> {
             all.extend(ALIASES.iter().map(|(alias, _)| format!("{alias}*")));
             all
         }
-        Names::Workloads => owned(&mut WORKLOADS.iter().map(|it| it.name)),
+        Names::Workloads => owned(&mut WORKLOADS.iter().map(|workload| workload.name)),
         Names::Fences => owned(
             &mut FENCES
                 .iter()
-                .map(|it| it.name)
-                .chain(fence_labels().filter(|label| FENCES.iter().all(|it| it.name != *label))),
+                .map(|fence| fence.name)
+                .chain(fence_labels().filter(|label| FENCES.iter().all(|fence| fence.name != *label))),
         ),
-        Names::FaultKinds => owned(&mut kinds::all().map(|it| it.name)),
-        Names::Presets => owned(&mut presets::all().map(|it| it.name)),
-        Names::Shapes => owned(&mut SHAPES.iter().map(|it| it.0)),
-        Names::Causes => owned(&mut CAUSES.iter().map(|it| it.0)),
-        Names::Points => owned(&mut Scene::everything().points().iter().map(|it| it.name)),
-        Names::Events => owned(&mut Scene::everything().events().iter().map(|it| it.0)),
-        Names::Contracts => owned(&mut Contract::ALL.iter().map(|it| it.name())),
+        Names::FaultKinds => owned(&mut kinds::all().map(|kind| kind.name)),
+        Names::Presets => owned(&mut presets::all().map(|preset| preset.name)),
+        Names::Shapes => owned(&mut SHAPES.iter().map(|(name, ..)| *name)),
+        Names::Causes => owned(&mut CAUSES.iter().map(|(name, ..)| *name)),
+        Names::Points => owned(&mut Scene::everything().points().iter().map(|point| point.name)),
+        Names::Events => owned(&mut Scene::everything().events().iter().map(|(name, ..)| *name)),
+        Names::Contracts => owned(&mut Contract::ALL.iter().map(|contract| contract.name())),
     }
 }
 

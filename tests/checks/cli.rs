@@ -61,7 +61,9 @@ fn list_shows_everything_that_has_a_name() {
 #[test]
 fn list_prints_an_index_and_looks_up_names() {
     let queries = [&[][..], &["Redisson"], &["shedlock-j"], &["redlock*"], &["partition"], &["pgbouncer"]];
-    insta::assert_snapshot!(queries.map(|it| fencepost(&[&["list"], it].concat()).stdout).join("\n=====\n"));
+    insta::assert_snapshot!(
+        queries.map(|query| fencepost(&[&["list"], query].concat()).stdout).join("\n=====\n")
+    );
     refused(&["list", "redison"], &["did you mean `redisson`"]);
 }
 

@@ -35,7 +35,8 @@ fn saved_findings_are_minimal_and_work_in_replay_and_suite() {
     let read = |name| fs::read_to_string(dir.join(name)).unwrap();
     let document: Value = serde_json::from_str(&read("a.json")).unwrap();
     for cause in ["bounded pause", "its clock jumped", "lost a grant"] {
-        let found = findings(&document).iter().find(|it| it["cause"].as_str().unwrap().contains(cause));
+        let found =
+            findings(&document).iter().find(|finding| finding["cause"].as_str().unwrap().contains(cause));
         let example = &found.expect(cause)["counterexample"];
         assert_eq!(example["faults"].as_array().unwrap().len(), 1, "{example}");
         assert_eq!(example["parameters"].as_array().unwrap()[..2], ["clients=2", "jobs=1"], "{example}");
@@ -110,9 +111,9 @@ fn a_job_can_outlast_an_outage_and_the_recovery_from_it() {
 fn a_pause_exposes_a_deadline_on_the_wall_clock() {
     let blames_the_clock = |lock| {
         let document = json(&format!("--lock {lock} --faults pause,clock-step --seeds 400"), 1);
-        findings(&document)
-            .iter()
-            .any(|it| it["counterexample"]["faults"][0].to_string().contains("clock-step of the holder"))
+        findings(&document).iter().any(|finding| {
+            finding["counterexample"]["faults"][0].to_string().contains("clock-step of the holder")
+        })
     };
     assert!(blames_the_clock("redis-wall-clock") && !blames_the_clock("redis"));
 }

@@ -39,7 +39,7 @@ fn names<'d>(document: &'d Value, list: &str) -> Vec<&'d str> {
         .as_array()
         .unwrap()
         .iter()
-        .map(|it| it["cause"].as_str().or(it.as_str()).unwrap())
+        .map(|entry| entry["cause"].as_str().or(entry.as_str()).unwrap())
         .collect()
 }
 
@@ -202,9 +202,9 @@ fn every_suggested_timer_outlasts_the_longest_job() {
             diagnosis(&format!("{design} --set work=20min..40min --symptom ran-twice --apart 15min"));
         assert!(!names(&document, "causes").contains(&"long-job"), "these jobs are not unusually long");
         let causes = document["causes"].as_array().unwrap();
-        let fixes = String::from_iter(causes.iter().map(|it| it["tested_changes"].to_string()));
-        let values = Vec::from_iter(fixes.split(timer).skip(1).filter(|it| !it.starts_with('0')));
-        assert!(!values.is_empty() && values.iter().all(|it| it.starts_with("4800s")), "{fixes}");
+        let fixes = String::from_iter(causes.iter().map(|cause| cause["tested_changes"].to_string()));
+        let values = Vec::from_iter(fixes.split(timer).skip(1).filter(|value| !value.starts_with('0')));
+        assert!(!values.is_empty() && values.iter().all(|value| value.starts_with("4800s")), "{fixes}");
     }
 }
 
@@ -249,9 +249,11 @@ fn a_design_that_fails_by_itself_hides_the_other_causes() {
 #[test]
 fn only_a_fence_is_said_to_protect_the_data_from_a_pause() {
     let document = diagnosis("--library redis-py --symptom lost-update --apart 11s");
-    let pause = document["causes"].as_array().unwrap().iter().find(|it| it["cause"] == "pause").unwrap();
-    let changes =
-        Vec::from_iter(pause["tested_changes"].as_array().unwrap().iter().map(|it| &it["changes"][0]));
+    let pause =
+        document["causes"].as_array().unwrap().iter().find(|cause| cause["cause"] == "pause").unwrap();
+    let changes = Vec::from_iter(
+        pause["tested_changes"].as_array().unwrap().iter().map(|tested| &tested["changes"][0]),
+    );
     assert_eq!(changes, ["--fence cas"]);
 }
 
@@ -425,7 +427,7 @@ fn a_diagnosis_names_the_timeout_that_frees_the_lock() {
 fn a_quicker_handover_is_no_fix_for_a_second_run() {
     let document = diagnosis("--library shedlock-jdbc --symptom ran-twice --after-deployment");
     let causes = document["causes"].as_array().unwrap();
-    let fix = causes.iter().find(|it| it["cause"] == "deployment").unwrap()["fix"].as_str().unwrap();
+    let fix = causes.iter().find(|cause| cause["cause"] == "deployment").unwrap()["fix"].as_str().unwrap();
     assert!(fix.contains("safe to run twice"), "{fix}");
 }
 

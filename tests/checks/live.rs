@@ -95,8 +95,9 @@ impl Sandbox {
     }
 
     fn has_paused_process(&self) -> bool {
-        let is_stopped =
-            |it: &PathBuf| fs::read_to_string(it.join("status")).is_ok_and(|it| it.contains("(stopped)"));
+        let is_stopped = |process: &PathBuf| {
+            fs::read_to_string(process.join("status")).is_ok_and(|status| status.contains("(stopped)"))
+        };
         self.processes().iter().any(is_stopped)
     }
 
@@ -104,7 +105,8 @@ impl Sandbox {
     fn processes(&self) -> Vec<PathBuf> {
         let is_inside =
             |process: &Path| fs::read_link(process.join("cwd")).is_ok_and(|cwd| cwd.starts_with(&self.0));
-        fs::read_dir("/proc").unwrap().flatten().map(|it| it.path()).filter(|it| is_inside(it)).collect()
+        let processes = fs::read_dir("/proc").unwrap().flatten().map(|entry| entry.path());
+        processes.filter(|process| is_inside(process)).collect()
     }
 
     #[track_caller]

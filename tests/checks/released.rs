@@ -94,7 +94,7 @@ fn assert_unchanged(cases: &[&str]) {
 
 #[test]
 fn every_released_file_has_a_case_and_every_run_a_page() {
-    for release in names_in(&released()).iter().filter(|it| *it != "CASES.tsv") {
+    for release in names_in(&released()).iter().filter(|name| *name != "CASES.tsv") {
         for name in names_in(&released().join(release)) {
             let has_case = |path: &str| CASES.contains(&format!("{release}/{path}"));
             assert!(has_case(&name), "{name}");
@@ -161,10 +161,11 @@ fn shards_of_an_earlier_revision_report_their_findings_in_every_format() {
     assert_eq!(document["model_revision"], MODEL_REVISION - 1);
     let findings = document["findings"].as_array().unwrap();
     assert_eq!(findings.len(), 3);
-    let saved = Vec::from_iter(names_in(&dir.join("found")).iter().map(|it| read(&format!("found/{it}"))));
+    let saved =
+        Vec::from_iter(names_in(&dir.join("found")).iter().map(|name| read(&format!("found/{name}"))));
     let text = Vec::from_iter(ran.stdout.split_whitespace()).join(" ");
     for finding in findings {
-        assert!(saved.iter().any(|it| finding["counterexample"]["scenario"] == *it));
+        assert!(saved.iter().any(|scenario| finding["counterexample"]["scenario"] == *scenario));
         for output in [&text, &read("all.xml"), &read("all.html")] {
             assert!(output.contains(finding["cause"].as_str().unwrap()), "{output}");
             assert!(output.contains("so a replay may differ"), "{output}");
@@ -174,7 +175,10 @@ fn shards_of_an_earlier_revision_report_their_findings_in_every_format() {
     // The models have changed since the shards were written, so another finding may be lost too.
     let replayed = [1, 2, 3].map(|number| page.contains(&format!("id=\"f{number}-a")));
     assert!(!replayed[0] && replayed.contains(&true), "{replayed:?}");
-    assert_eq!(page.matches("do not reproduce this run").count(), replayed.iter().filter(|it| !**it).count());
+    assert_eq!(
+        page.matches("do not reproduce this run").count(),
+        replayed.iter().filter(|is_replayed| !**is_replayed).count()
+    );
 }
 
 #[test]

@@ -35,8 +35,9 @@ fn words(line: &str) -> Vec<&str> {
 /// Checks what holds for every review: it fits a screen, avoids jargon and follows its schema.
 fn check_screen(ran: &Ran, json: Value) -> Result<(), String> {
     assert_described(&published("review.schema.json"), json, "/reviews/0/original/baseline");
-    let prose =
-        || ran.stdout.lines().filter(|it| !it.starts_with("  cargo run -- ") && !it.contains("fencepost "));
+    let prose = || {
+        ran.stdout.lines().filter(|line| !line.starts_with("  cargo run -- ") && !line.contains("fencepost "))
+    };
     if ran.stdout.lines().count() > 40 || prose().any(|line| line.chars().count() > 80) {
         return Err("does not fit a screen".to_owned());
     }
@@ -65,7 +66,7 @@ fn text(ran: &Ran) -> String {
 
 fn design(lock: &str, fence: &str, settings: &str) -> Design {
     let mut scenario = Design::defaults();
-    words(settings).iter().for_each(|it| scenario.set(it).unwrap());
+    words(settings).iter().for_each(|setting| scenario.set(setting).unwrap());
     let filter =
         RowFilter { locks: vec![lock.to_owned()], fences: vec![fence.to_owned()], ..RowFilter::default() };
     Design::select(&scenario, &filter).unwrap().remove(0)
@@ -99,7 +100,7 @@ fn a_library_keeps_its_lease_and_the_printed_commands_reproduce_the_claims() {
     let (original, fix) = (&json["reviews"][0]["original"], &json["reviews"][0]["fix"]);
     assert_eq!((ran.code, original["lease_ns"].as_u64()), (1, Some(60_000_000_000)));
     // Unscaled, neither the pause nor the clock step would outlast this lease.
-    assert!(original["faults"].as_array().unwrap().iter().all(|it| it["outcome"] == "fails"));
+    assert!(original["faults"].as_array().unwrap().iter().all(|fault| fault["outcome"] == "fails"));
     assert_eq!(fix["flags"], "--library spring-redis --fence cas");
     let rejected = [0, 1].map(|index| &json["reviews"][0]["rejected"][index]["changes"][0]);
     assert_eq!(rejected, ["--set deadline_check=before-write", "--set lease=2min"]);
@@ -117,7 +118,11 @@ fn a_library_keeps_its_lease_and_the_printed_commands_reproduce_the_claims() {
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_a_change_that_fixes_only_the_pause_is_rejected() {
     let review = review("redis", "off", "");
-    let tokens = review.rejected.iter().find(|it| it.changes[0].to_string() == "--fence read-write").unwrap();
+    let tokens = review
+        .rejected
+        .iter()
+        .find(|rejected| rejected.changes[0].to_string() == "--fence read-write")
+        .unwrap();
     assert_eq!(
         (&tokens.assessment.faults[0].outcome, tokens.assessment.exit()),
         (&Outcome::Overlapped, Exit::Safety)
@@ -150,7 +155,7 @@ fn faults_that_never_fire_are_not_a_pass() {
             .as_array()
             .unwrap()
             .iter()
-            .all(|it| it["outcome"] == "not-tested")
+            .all(|fault| fault["outcome"] == "not-tested")
     );
 }
 
@@ -218,10 +223,10 @@ fn a_missed_weak_spot_is_named_and_does_not_hold() {
 #[test]
 fn a_setting_applies_to_the_locks_that_have_it() {
     let mut scenario = Design::defaults();
-    words("lease=5s redis_persistence=always").iter().for_each(|it| scenario.set(it).unwrap());
+    words("lease=5s redis_persistence=always").iter().for_each(|setting| scenario.set(setting).unwrap());
     let locks = ["redis", "etcd", "postgres-advisory"].map(str::to_owned).to_vec();
     let designs = Design::select(&scenario, &RowFilter { locks, ..RowFilter::default() }).unwrap();
-    let settings = Vec::from_iter(designs.iter().map(|it| it.settings().join(" ")));
+    let settings = Vec::from_iter(designs.iter().map(|design| design.settings().join(" ")));
     assert_eq!(settings, ["lease=5s redis_persistence=always", "lease=5s", ""]);
 }
 

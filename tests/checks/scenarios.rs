@@ -51,8 +51,8 @@ fn ran_on(is_wanted: impl Fn(&str) -> bool, name: &str, set: &[&str]) -> Ran {
 
 impl Ran {
     fn row(&self, lock: &str, fence: FenceMode, workload: &str) -> &RowResult {
-        let wanted = |it: &&RowResult| {
-            (it.row.lock.name, it.row.fence, it.row.workload.name) == (lock, fence, workload)
+        let wanted = |result: &&RowResult| {
+            (result.row.lock.name, result.row.fence, result.row.workload.name) == (lock, fence, workload)
         };
         self.0.rows.iter().find(wanted).expect("the scenario has this row")
     }
@@ -63,10 +63,10 @@ impl Ran {
 
     /// Returns the total of `count` for each row, keyed by lock, workload and fence.
     fn totals(&self, count: Count) -> BTreeMap<String, u64> {
-        let name = |it: &RowResult| {
-            format!("{} {} {}", it.row.lock.name, it.row.workload.name, fence_name(it.row.fence))
+        let name = |result: &RowResult| {
+            format!("{} {} {}", result.row.lock.name, result.row.workload.name, fence_name(result.row.fence))
         };
-        self.0.rows.iter().map(|it| (name(it), it.tally(count).total)).collect()
+        self.0.rows.iter().map(|result| (name(result), result.tally(count).total)).collect()
     }
 }
 
@@ -92,7 +92,8 @@ fn slow_the_first_seeds_of_every_scenario_are_deterministic_and_have_no_forbidde
     for verdict in suite(Some(2)) {
         let mut failures = judge::expectations(&verdict.scenario, &verdict.results);
         // Lower bounds need all seeds.
-        failures.retain(|it| it.key == "blame" || ["0", "kept"].contains(&it.expected.as_str()));
+        failures
+            .retain(|failure| failure.key == "blame" || ["0", "kept"].contains(&failure.expected.as_str()));
         assert_eq!(failures, [], "{}", verdict.scenario.name);
     }
 }
@@ -101,8 +102,11 @@ fn slow_the_first_seeds_of_every_scenario_are_deterministic_and_have_no_forbidde
 #[ignore = "exhaustive: .ci/full runs it"]
 fn every_scenario_meets_its_expectations_on_one_screen_and_is_deterministic() {
     for verdict in suite(None) {
-        let failures: Vec<String> =
-            verdict.failures.iter().map(|it| format!("{}: {} {}", it.row_name(), it.key, it.found)).collect();
+        let failures: Vec<String> = verdict
+            .failures
+            .iter()
+            .map(|failure| format!("{}: {} {}", failure.row_name(), failure.key, failure.found))
+            .collect();
         assert_eq!(failures, [""; 0], "{}", verdict.scenario.name);
         assert_eq!(
             (&verdict.not_judged, verdict.exit),

@@ -102,20 +102,21 @@ async fn release_again(kv: &Kv) -> Result<bool, NoReply> {
 fn defects(bug: &str, max_faults: usize) -> Vec<Vec<String>> {
     search(bug, Property::Any, max_faults, "cut hold-message kill")
         .into_iter()
-        .map(|it| it.counterexample.faults)
+        .map(|finding| finding.counterexample.faults)
         .collect()
 }
 
 /// Asserts that the faults of some defect include one whose description contains each of `parts`.
 #[track_caller]
 fn assert_exposed(found: &[Vec<String>], parts: &[&str]) {
-    let has_all = |faults: &Vec<String>| parts.iter().all(|part| faults.iter().any(|it| it.contains(part)));
+    let has_all =
+        |faults: &Vec<String>| parts.iter().all(|part| faults.iter().any(|fault| fault.contains(part)));
     assert!(found.iter().any(has_all), "no defect has {parts:?}: {found:?}");
 }
 
 /// Returns the distinct checks of `audit` after which the defects are named.
 fn checks(found: Vec<Finding>) -> Vec<String> {
-    let checks = BTreeSet::from_iter(found.into_iter().filter_map(|it| it.counterexample.check));
+    let checks = BTreeSet::from_iter(found.into_iter().filter_map(|finding| finding.counterexample.check));
     checks.into_iter().collect()
 }
 
@@ -129,14 +130,14 @@ fn search(bug: &str, property: Property, max_faults: usize, faults: &str) -> Vec
     let hunt = Hunt::new(&scenario, &request).unwrap();
     let mut report = hunt.start(Budget::Trials(1_200), Shard::WHOLE);
     hunt.run(&mut report, &Options::default(), &mut |_| {}).unwrap();
-    assert!(report.findings.iter().all(|it| it.nature == Some(Nature::Defect)));
+    assert!(report.findings.iter().all(|finding| finding.nature == Some(Nature::Defect)));
     report.findings
 }
 
 #[test]
 fn a_renewal_that_takes_a_timeout_for_success_loses_a_debit_and_is_blamed() {
     let found = search("timeout-renews", Property::Data, 1, "cut");
-    let named = |it: &Finding| (it.cause.clone(), it.counterexample.check.clone());
+    let named = |finding: &Finding| (finding.cause.clone(), finding.counterexample.check.clone());
     let expected = "client: its library assumes a longer lease than it acquired";
     assert_eq!(
         Vec::from_iter(found.iter().map(named)),
@@ -184,13 +185,14 @@ fn a_cut_that_outlasts_three_attempts_exposes_the_last_resort_of_a_release() {
 #[test]
 fn a_release_that_deletes_after_a_conflict_with_its_renewal_ends_a_grant_early() {
     let found = search("racy-release", Property::Contract, 1, "hold-message");
-    assert!(found.iter().any(|it| it.cause == "tenure: a grant ended early"), "{found:?}");
+    assert!(found.iter().any(|finding| finding.cause == "tenure: a grant ended early"), "{found:?}");
 }
 
 #[test]
 fn a_release_that_gives_up_after_a_conflict_with_its_renewal_stalls_without_a_fault() {
     let found = search("releases-once", Property::Any, 1, "hold-message");
-    let found = Vec::from_iter(found.iter().map(|it| (&*it.anomaly, it.counterexample.faults.len())));
+    let found =
+        Vec::from_iter(found.iter().map(|finding| (&*finding.anomaly, finding.counterexample.faults.len())));
     assert_eq!(found, [("stall", 0)]);
 }
 

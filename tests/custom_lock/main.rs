@@ -119,7 +119,8 @@ fn a_hunt_breaks_it_and_reports_a_panic_with_its_scenario() {
     let hunt = Hunt::new(&defaults(), &Request::new("fragile")).unwrap();
     let mut report = hunt.start(Budget::Trials(200), "1/1".parse().unwrap());
     hunt.run(&mut report, &Options::default(), &mut |_| {}).unwrap();
-    let example = |anomaly| &report.findings.iter().find(|it| it.anomaly == anomaly).unwrap().counterexample;
+    let example =
+        |anomaly| &report.findings.iter().find(|finding| finding.anomaly == anomaly).unwrap().counterexample;
     assert_eq!(example("lost debit").error, None);
     assert_eq!(example("internal error").error.as_deref(), Some("two faults"));
     assert_eq!(example("internal error").parse("panic.toml").unwrap().faults.len(), 2);
@@ -156,8 +157,8 @@ fn it_cannot_shadow_a_parameter_or_an_alias() {
         assert!(Catalogue::builtin().with(with_setting(name)).is_err(), "{name}");
     }
     // The parameters of every run cannot yield their names, so a new one must not be a possible name of a setting.
-    let common = KNOWN.iter().filter(|it| it.family.is_none());
-    let refused = common.map(|it| it.name).inspect(|name| {
+    let common = KNOWN.iter().filter(|known| known.family.is_none());
+    let refused = common.map(|known| known.name).inspect(|name| {
         assert!(Catalogue::builtin().with(with_setting(name)).is_err(), "{name}");
     });
     assert_eq!(refused.filter(|name| name.contains('_')).count(), 10);
@@ -187,7 +188,7 @@ fn it_keeps_a_name_that_a_built_in_lock_has_since_taken() {
     static FAMILY: Family = Family { name: "latch", settings: &[], ..*LOCK.family };
     Catalogue::builtin().with(LockInfo { name: NAME, family: &FAMILY, ..LOCK }).unwrap().install().unwrap();
     assert_eq!(catalogue::lock(NAME).unwrap().family.name, "latch");
-    assert_eq!(catalogue::locks().iter().filter(|it| it.name == NAME).count(), 1);
+    assert_eq!(catalogue::locks().iter().filter(|lock| lock.name == NAME).count(), 1);
 }
 
 #[test]
@@ -257,12 +258,12 @@ fn results_of_different_builds_are_not_combined() {
     let report = |text: &String| hunt::Report::parse(text).unwrap();
     let named = |text: &String| ("file".to_owned(), text.clone());
     let errors = |first: &[String; 2], second: &[String; 2]| {
-        let reports = [&first[0], &second[0]].map(|it| ("file".to_owned(), report(it)));
+        let reports = [&first[0], &second[0]].map(|text| ("file".to_owned(), report(text)));
         let resumed = hunt.resume(report(&first[0]), hunt::Budget::Trials(2), "1/2".parse().unwrap());
         [
-            resumed.err().map(|it| it.to_string()),
-            hunt::merge(reports.into()).err().map(|it| it.to_string()),
-            suite::merge(&[named(&first[1]), named(&second[1])]).err().map(|it| it.to_string()),
+            resumed.err().map(|error| error.to_string()),
+            hunt::merge(reports.into()).err().map(|error| error.to_string()),
+            suite::merge(&[named(&first[1]), named(&second[1])]).err().map(|error| error.to_string()),
         ]
     };
     let (same, other) = (shards_of_copy(b""), shards_of_copy(b"\0"));
@@ -273,7 +274,7 @@ fn results_of_different_builds_are_not_combined() {
     }
 
     // A release recorded no build. Its shards merge with each other, but nothing shows that the code is unchanged.
-    let released = |files: &[String; 2]| files.clone().map(|it| it.replace("\"build\":", "\"other\":"));
+    let released = |files: &[String; 2]| files.clone().map(|text| text.replace("\"build\":", "\"other\":"));
     for error in errors(&released(&same), &own) {
         assert!(error.unwrap().contains("only one records its executable"));
     }

@@ -23,11 +23,13 @@ fn custom([name, family, setting]: [&'static str; 3]) -> &'static LockInfo {
 /// Returns each way in which a custom lock can collide with a recent family, with a lock of that family.
 fn collisions() -> Vec<(&'static LockInfo, [&'static str; 3])> {
     let mut cases = Vec::new();
-    for family in catalogue::families().filter(|it| catalogue::is_built_in(it) && catalogue::is_recent(it)) {
-        let locks = Vec::from_iter(LOCKS.iter().filter(|it| it.family == family));
-        let released = LOCKS.iter().filter(|it| !catalogue::is_recent(it.family));
-        let shared = Vec::from_iter(released.flat_map(|it| it.family.settings));
-        let own = family.settings.iter().find(|it| !shared.contains(it));
+    for family in
+        catalogue::families().filter(|family| catalogue::is_built_in(family) && catalogue::is_recent(family))
+    {
+        let locks = Vec::from_iter(LOCKS.iter().filter(|lock| lock.family == family));
+        let released = LOCKS.iter().filter(|lock| !catalogue::is_recent(lock.family));
+        let shared = Vec::from_iter(released.flat_map(|lock| lock.family.settings));
+        let own = family.settings.iter().find(|setting| !shared.contains(setting));
         cases.push((locks[0], [family.name, family.name, "mine_wait"]));
         cases.push((locks[0], [locks[locks.len() - 1].name, "mine", "mine_wait"]));
         cases.extend(own.map(|setting| (locks[0], ["mine", "mine", setting.name])));
@@ -57,8 +59,8 @@ fn yields(hidden: &'static LockInfo, lock: &'static LockInfo) {
     Catalogue::builtin().with(*lock).unwrap().install().unwrap();
 
     assert_eq!((catalogue::lock(lock.name), lock.profile()), (Some(lock), stranger.profile()));
-    assert!(catalogue::built_in_locks().all(|it| it.family != hidden.family));
-    for library in catalogue::libraries().iter().filter(|it| it.base.family == hidden.family) {
+    assert!(catalogue::built_in_locks().all(|built_in| built_in.family != hidden.family));
+    for library in catalogue::libraries().iter().filter(|library| library.base.family == hidden.family) {
         assert!(catalogue::library(library.lock.name).is_none());
     }
     assert_eq!(
@@ -85,7 +87,7 @@ fn yields(hidden: &'static LockInfo, lock: &'static LockInfo) {
 
 #[test]
 fn every_name_that_was_free_in_the_release_still_is() {
-    for lock in LOCKS.iter().filter(|it| catalogue::is_recent(it.family)) {
+    for lock in LOCKS.iter().filter(|lock| catalogue::is_recent(lock.family)) {
         Catalogue::builtin().with(*custom([lock.name, lock.family.name, "mine_wait"])).map(drop).unwrap();
         let error = Catalogue::builtin().with(LockInfo { name: "mine", ..*lock }).unwrap_err();
         assert!(error.to_string().ends_with("belongs to a built-in family"), "{error}");
@@ -104,13 +106,13 @@ fn referring_to(name: &str, lock: &str) -> Scenario {
 
 #[test]
 fn a_custom_parameter_keeps_the_name_of_a_newer_one() {
-    let released = Vec::from_iter(LOCKS.iter().filter(|it| !catalogue::is_recent(it.family)));
-    let recent = LOCKS.iter().filter(|it| catalogue::is_recent(it.family));
-    let settings = recent.flat_map(|lock| lock.family.settings.iter().map(move |it| (lock, it)));
+    let released = Vec::from_iter(LOCKS.iter().filter(|lock| !catalogue::is_recent(lock.family)));
+    let recent = LOCKS.iter().filter(|lock| catalogue::is_recent(lock.family));
+    let settings = recent.flat_map(|lock| lock.family.settings.iter().map(move |setting| (lock, setting)));
     let own = Vec::from_iter(
-        settings.filter(|(_, it)| !released.iter().any(|lock| lock.family.settings.contains(it))),
+        settings.filter(|(_, setting)| !released.iter().any(|lock| lock.family.settings.contains(setting))),
     );
-    for name in own.iter().map(|(_, it)| it.name).chain(["renew", "mistake", "deployment"]) {
+    for name in own.iter().map(|(_, setting)| setting.name).chain(["renew", "mistake", "deployment"]) {
         let mut scenario = referring_to(name, "redis");
         scenario.set(&format!("{name}=4s")).unwrap();
         let config = scenario.run_config(scenario.rows()[0], 0);
@@ -121,8 +123,10 @@ fn a_custom_parameter_keeps_the_name_of_a_newer_one() {
         );
     }
     // No release could read a file that names the family, so there the name means its setting.
-    let is_duration = |it: &Setting| it.kind == TAKEOVER.kind && !it.varies && it.allowed == TAKEOVER.allowed;
-    for (lock, setting) in own.into_iter().filter(|(_, it)| is_duration(it)) {
+    let is_duration = |setting: &Setting| {
+        setting.kind == TAKEOVER.kind && !setting.varies && setting.allowed == TAKEOVER.allowed
+    };
+    for (lock, setting) in own.into_iter().filter(|(_, setting)| is_duration(setting)) {
         let scenario = referring_to(setting.name, lock.name);
         let config = scenario.run_config(scenario.rows()[0], 0);
         assert_eq!(config.settings.duration(setting).as_secs(), 3, "{}", setting.name);

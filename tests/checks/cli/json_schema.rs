@@ -125,13 +125,14 @@ fn scenario_schema_accepts_the_output_and_rejects_mutations() {
         change(&mut changed);
         all(&changed)
     };
-    let removed = broken(&|it| drop(it["rows"][0].as_object_mut().unwrap().remove("lost_debits")));
+    let removed =
+        broken(&|document| drop(document["rows"][0].as_object_mut().unwrap().remove("lost_debits")));
     assert_eq!(removed, ["/rows/0: \"lost_debits\" is a required property"]);
-    assert_eq!(broken(&|it| it["schema"] = json!("fencepost.scenario/2")).len(), 1);
-    assert_eq!(broken(&|it| it["rows"][0]["contract"]["tenure"] = json!("perhaps")).len(), 1);
-    assert_eq!(broken(&|it| it["rows"][0]["grants"] = json!(-1)).len(), 1);
-    assert_eq!(broken(&|it| it["rows"][0]["digest"] = json!("abc")).len(), 1);
-    assert_eq!(broken(&|it| it["surprise"] = json!(1)).len(), 1);
+    assert_eq!(broken(&|document| document["schema"] = json!("fencepost.scenario/2")).len(), 1);
+    assert_eq!(broken(&|document| document["rows"][0]["contract"]["tenure"] = json!("perhaps")).len(), 1);
+    assert_eq!(broken(&|document| document["rows"][0]["grants"] = json!(-1)).len(), 1);
+    assert_eq!(broken(&|document| document["rows"][0]["digest"] = json!("abc")).len(), 1);
+    assert_eq!(broken(&|document| document["surprise"] = json!(1)).len(), 1);
 }
 
 #[test]
@@ -197,7 +198,7 @@ fn check_output_matches_its_schema() {
     let document: Value = serde_json::from_str(&ran.stdout).unwrap();
     assert_eq!((ran.code, &document["exit_code"]), (2, &json!(2)));
     let verdicts: Vec<&Value> =
-        document["histories"].as_array().unwrap().iter().map(|it| &it["verdict"]).collect();
+        document["histories"].as_array().unwrap().iter().map(|history| &history["verdict"]).collect();
     assert_eq!(verdicts, ["ok", "illegal", "unknown", "bad-input", "illegal"]);
     assert_described(&schema, document, "/histories/0");
 }

@@ -27,8 +27,8 @@ fn slow_a_printed_scenario_has_only_the_selected_rows_and_seeds() {
             (json(&["scenario", path]), json(&[&["scenario", "gc-pause"][..], flags].concat()));
         assert_eq!(of_file["rows"].as_array().unwrap().len(), rows, "{flags:?}");
         assert_eq!(of_file["seeds"]["count"], seeds, "{flags:?}");
-        let digests = |it: &serde_json::Value| -> Vec<serde_json::Value> {
-            it["rows"].as_array().unwrap().iter().map(|row| row["digest"].clone()).collect()
+        let digests = |document: &serde_json::Value| -> Vec<serde_json::Value> {
+            document["rows"].as_array().unwrap().iter().map(|row| row["digest"].clone()).collect()
         };
         assert_eq!(digests(&of_file), digests(&of_flags), "{flags:?}");
         assert_eq!(of_file["expectations"]["judged"], true, "{flags:?}");

@@ -135,8 +135,8 @@ fn junit(arguments: &[&str]) -> Report {
     }
     let sum =
         |count: fn(&quick_junit::TestSuite) -> usize| report.test_suites.iter().map(count).sum::<usize>();
-    assert_eq!(report.tests, sum(|it| it.tests));
-    assert_eq!((report.failures, report.errors), (sum(|it| it.failures), sum(|it| it.errors)));
+    assert_eq!(report.tests, sum(|suite| suite.tests));
+    assert_eq!((report.failures, report.errors), (sum(|suite| suite.failures), sum(|suite| suite.errors)));
     report
 }
 
@@ -147,7 +147,7 @@ fn cases(report: &Report) -> Vec<&TestCase> {
 fn is_skipped(case: &TestCase, why: &str) -> bool {
     match &case.status {
         TestCaseStatus::Skipped { message, .. } => {
-            message.as_ref().is_some_and(|it| it.as_str().starts_with(why))
+            message.as_ref().is_some_and(|message| message.as_str().starts_with(why))
         }
         _ => false,
     }
@@ -158,12 +158,12 @@ fn junit_has_a_case_for_each_row_and_a_command_for_each_failure() {
     let dir = mixed_suite("suite-junit");
     let report = junit(&[text(&dir)]);
     assert_eq!((report.tests, report.failures, report.errors), (1 + 4 + 4, 1, 1));
-    let suites: Vec<&str> = report.test_suites.iter().map(|it| it.name.as_str()).collect();
+    let suites: Vec<&str> = report.test_suites.iter().map(|suite| suite.name.as_str()).collect();
     let paths = ["a-broken", "b-right", "c-wrong"].map(|name| text(&dir.join(name)).to_owned());
     assert_eq!(suites, paths);
     let failure_text = |case: &TestCase| match &case.status {
         TestCaseStatus::NonSuccess { message, description, .. } => {
-            [message, description].map(|it| it.as_ref().unwrap().as_str().to_owned())
+            [message, description].map(|field| field.as_ref().unwrap().as_str().to_owned())
         }
         other => panic!("{other:?}"),
     };
@@ -214,7 +214,7 @@ fn a_row_without_expectations_does_not_pass() {
     fs::write(dir.join("one-row.toml"), &of_one).unwrap();
     let report = junit(&[text(&dir)]);
     let is_open = |case: &&TestCase| is_skipped(case, "nothing is expected of this row");
-    assert_eq!((report.tests, cases(&report).into_iter().filter(|it| is_open(it)).count()), (4, 3));
+    assert_eq!((report.tests, cases(&report).into_iter().filter(|case| is_open(case)).count()), (4, 3));
     assert_eq!(fencepost(&["suite", text(&dir)]).code, 0);
 
     fs::write(dir.join("none.toml"), of_one.split("[[expect]]").next().unwrap()).unwrap();
@@ -236,7 +236,7 @@ fn directories_are_searched_recursively() {
         fs::write(file, scenario(expectation)).unwrap();
     }
     let report = junit(&[text(&dir)]);
-    let suites: Vec<&str> = report.test_suites.iter().map(|it| it.name.as_str()).collect();
+    let suites: Vec<&str> = report.test_suites.iter().map(|suite| suite.name.as_str()).collect();
     assert_eq!(suites, ["payments/a", "stock/deeper/a"].map(|name| text(&dir.join(name)).to_owned()));
 }
 
@@ -256,7 +256,7 @@ fn unusual_file_names_produce_valid_xml() {
     fs::write(dir.join("\u{1b}[0m<broken>&.toml"), "format = \"\u{1b}\"").unwrap();
     let report = junit(&[text(&dir)]);
     assert_eq!((report.tests, report.failures, report.errors), (5, 1, 1));
-    let names: Vec<&str> = report.test_suites.iter().map(|it| it.name.as_str()).collect();
+    let names: Vec<&str> = report.test_suites.iter().map(|suite| suite.name.as_str()).collect();
     assert!(names[0].ends_with("/<broken>&"), "{names:?}");
     assert!(names[1].ends_with("/<&\"']]>"), "{names:?}");
 }
@@ -389,10 +389,11 @@ fn a_directory_that_is_not_searched_gets_a_warning_if_it_holds_other_scenarios()
         std::os::unix::fs::symlink(target, dir.join("locks").join(link)).unwrap();
     }
     let run = |folders: &[&str]| {
-        let paths = Vec::from_iter(folders.iter().map(|it| dir.join(it)));
-        let ran = fencepost(&Vec::from_iter(["suite"].into_iter().chain(paths.iter().map(|it| text(it)))));
+        let paths = Vec::from_iter(folders.iter().map(|folder| dir.join(folder)));
+        let ran =
+            fencepost(&Vec::from_iter(["suite"].into_iter().chain(paths.iter().map(|path| text(path)))));
         let all = [".old", "linked", ".cargo", "latest", "cycle"].into_iter();
-        (ran.code, Vec::from_iter(all.filter(|it| ran.stderr.contains(&format!("locks/{it}, a hidden")))))
+        (ran.code, Vec::from_iter(all.filter(|name| ran.stderr.contains(&format!("locks/{name}, a hidden")))))
     };
     assert_eq!(run(&["locks"]), (0, vec![".old", "linked"]));
     assert_eq!(run(&["locks", "locks/linked"]), (1, vec![".old"]));

@@ -56,7 +56,7 @@ fn report_is_deterministic_and_complete_without_javascript() {
     }
     let text = text.replace("href=\"#", "");
     let outside = ["src=", "href=", "@import", "url(http", "fetch("];
-    assert!(outside.iter().all(|it| !text.contains(it)), "the page loads no external resources");
+    assert!(outside.iter().all(|marker| !text.contains(marker)), "the page loads no external resources");
 }
 
 #[test]

@@ -25,7 +25,7 @@ fn config(scenario: &str, lock: &str, settings: &[&str]) -> RunConfig {
     let (fences, workloads) = (vec!["off".to_owned()], vec!["ledger".to_owned()]);
     let wanted = RowFilter { locks: Vec::new(), fences, workloads, seeds: None, seed: Some(0) };
     let (row, _) = Selection::of(&scenario, &wanted).unwrap().rows[0];
-    let lock = catalogue::locks().into_iter().find(|it| it.name == lock).unwrap();
+    let lock = catalogue::locks().into_iter().find(|info| info.name == lock).unwrap();
     scenario.run_config(Row { lock, ..row }, 0)
 }
 
@@ -55,11 +55,13 @@ fn facts(RunOutput { header, entries, .. }: &RunOutput, time: u64) -> Value {
     let has_happened = |ns: u64| ns / 1_000 <= time;
     let chronicle = Chronicle::of(header, entries);
     let beliefs = chronicle.grants.iter().flat_map(|grant| &grant.believed);
-    let current = beliefs
-        .filter(|it| has_happened(it.from.time_ns) && !it.to.is_some_and(|(at, _)| has_happened(at.time_ns)));
-    let holders: BTreeSet<_> = current.map(|it| name(header.workers[it.worker.0 as usize].node)).collect();
+    let current = beliefs.filter(|belief| {
+        has_happened(belief.from.time_ns) && !belief.to.is_some_and(|(at, _)| has_happened(at.time_ns))
+    });
+    let holders: BTreeSet<_> =
+        current.map(|belief| name(header.workers[belief.worker.0 as usize].node)).collect();
     let (mut paused, mut balance) = (BTreeSet::new(), header.resources[0].balance);
-    for entry in entries.iter().take_while(|it| has_happened(it.time_ns)) {
+    for entry in entries.iter().take_while(|entry| has_happened(entry.time_ns)) {
         match &entry.event {
             Event::Nemesis(Nemesis::Stop { node, .. }) => _ = paused.insert(name(*node)),
             Event::Nemesis(Nemesis::Resume { node }) => _ = paused.remove(name(*node)),
@@ -92,7 +94,7 @@ fn assert_tidy(browser: &Browser, lock: &str) {
 fn browser_every_family_shows_the_holders_pauses_and_balance_of_its_history() {
     let browser = browser();
     for family in catalogue::families() {
-        let lock = catalogue::locks().into_iter().find(|it| it.family == family).unwrap().name;
+        let lock = catalogue::locks().into_iter().find(|lock| lock.family == family).unwrap().name;
         let output = open(&browser, "families", &config("gc-pause", lock, &["jobs=2"]), |html| html);
         let shown = browser.run(
             "const names = (selector) => [...document.querySelectorAll(selector)].map(it => it.dataset.node);
@@ -103,7 +105,7 @@ fn browser_every_family_shows_the_holders_pauses_and_balance_of_its_history() {
              })",
         );
         let shown: Vec<(u64, Value)> = serde_json::from_value(shown).unwrap();
-        assert!(shown.iter().any(|(_, it)| it[0] != json!([])), "{lock} has a holder at some step");
+        assert!(shown.iter().any(|(_, view)| view[0] != json!([])), "{lock} has a holder at some step");
         for (time, shown) in shown {
             assert_eq!(shown, facts(&output, time), "{lock} at {time}");
         }
@@ -121,7 +123,8 @@ fn browser_a_message_flies_then_leaves_an_arrow_and_heartbeats_are_optional() {
     let browser = browser();
     let config = config("calm", "etcd", &["clients=1", "jobs=1"]);
     let output = open(&browser, "messages", &config, |html| html);
-    let is_write = |it: &&history::Entry| matches!(&it.event, Event::Apply(it) if it.f == history::F::Write);
+    let is_write =
+        |entry: &&history::Entry| matches!(&entry.event, Event::Apply(apply) if apply.f == history::F::Write);
     let applied = output.entries.iter().find(is_write).unwrap().time_ns / 1_000;
     let drawn = |time: u64, fate: &str| {
         browser.run(&format!("stage.seek({time})"));
@@ -129,7 +132,7 @@ fn browser_a_message_flies_then_leaves_an_arrow_and_heartbeats_are_optional() {
     };
     assert_eq!((drawn(applied - 1, "flying"), drawn(applied - 1, "arrived")), (1, 0));
     assert_eq!((drawn(applied, "flying"), drawn(applied, "arrived")), (0, 1));
-    assert!(browser.visible(".label").iter().any(|it| it.ends_with("write")));
+    assert!(browser.visible(".label").iter().any(|label| label.ends_with("write")));
 
     // While the only client works, the servers exchange nothing but heartbeats.
     let count = format!(

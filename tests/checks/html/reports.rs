@@ -109,7 +109,8 @@ fn saved_runs_of_any_version_are_compared() {
     ];
     let to = ["--seed", "0", "--quiet", "--save", saved.to_str().unwrap()];
     assert_eq!(fencepost(&[&run[..], &to].concat()).code, 0);
-    let runs: Vec<String> = names_in(&saved).iter().map(|it| saved.join(it).display().to_string()).collect();
+    let runs: Vec<String> =
+        names_in(&saved).iter().map(|name| saved.join(name).display().to_string()).collect();
     let page = dir.join("page.html");
     let report = |runs: &[&str]| {
         let ran = fencepost(&[&["report", "--output", page.to_str().unwrap()], runs].concat());

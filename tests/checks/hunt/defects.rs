@@ -10,8 +10,8 @@ use crate::hunt::{findings, json, run};
 use crate::support::scratch;
 
 fn causes<'a>(document: &'a Value, nature: &str) -> Vec<&'a str> {
-    let of_nature = findings(document).iter().filter(|it| it["nature"] == nature);
-    of_nature.map(|it| it["cause"].as_str().unwrap()).collect()
+    let of_nature = findings(document).iter().filter(|finding| finding["nature"] == nature);
+    of_nature.map(|finding| finding["cause"].as_str().unwrap()).collect()
 }
 
 /// Asserts that a hunt finds no defect, but an inherent failure with this cause. Returns the causes of all such failures.
@@ -27,7 +27,7 @@ fn assert_inherent(flags: &str, cause: &str) -> Vec<String> {
 #[track_caller]
 fn assert_acquitted(flags: &str, cause: &str) {
     let causes = assert_inherent(flags, cause);
-    assert!(!causes.iter().any(|it| it.starts_with("client")), "{causes:?}");
+    assert!(!causes.iter().any(|cause| cause.starts_with("client")), "{causes:?}");
 }
 
 const PAUSED: &str = "holder: it outlived its lease (assumes a bounded pause)";
@@ -36,7 +36,7 @@ const PAUSED: &str = "holder: it outlived its lease (assumes a bounded pause)";
 fn a_correct_lock_fails_by_default_and_has_no_defect() {
     let all = json("--lock redis --property any --seeds 300", 1);
     assert!(causes(&all, "inherent").len() > 3 && causes(&all, "defect").is_empty(), "{all}");
-    assert!(!causes(&all, "inherent").iter().any(|it| it.starts_with("client")), "{all}");
+    assert!(!causes(&all, "inherent").iter().any(|cause| cause.starts_with("client")), "{all}");
     let ran = run(Path::new("."), "hunt --lock redis --defects-only --seeds 300");
     let text = ran.stdout.replace('\n', " ");
     assert!(ran.code == 0 && text.contains("the lock failed as a correct one does"), "{text}");
@@ -65,15 +65,16 @@ fn slow_defects_come_first_under_the_names_of_the_audit() {
 #[test]
 fn a_common_inherent_failure_does_not_hide_a_defect_with_the_same_cause() {
     let document = json("--lock redis-token-clock --property contract --faults clock-step --seeds 300", 1);
-    assert!(causes(&document, "defect").iter().any(|it| it.starts_with("tokens")), "{document}");
+    assert!(causes(&document, "defect").iter().any(|cause| cause.starts_with("tokens")), "{document}");
     let document = json("--lock redis-token-expires --property contract --faults kill --seeds 64", 1);
-    assert!(causes(&document, "defect").iter().any(|it| it.starts_with("tokens")), "{document}");
+    assert!(causes(&document, "defect").iter().any(|cause| cause.starts_with("tokens")), "{document}");
 }
 
 #[test]
 fn a_client_is_not_blamed_for_a_counter_that_the_server_lost() {
     let flags = "--lock redis-token-apart --fence read-write --seeds 600 --faults";
-    let blames_tokens = |it: &Value| causes(it, "defect").iter().any(|it| it.contains("token"));
+    let blames_tokens =
+        |document: &Value| causes(document, "defect").iter().any(|cause| cause.contains("token"));
     assert!(!blames_tokens(&json(&format!("{flags} power-off --max-faults 1"), 1)));
     assert!(blames_tokens(&json(&format!("{flags} pause --defects-only"), 1)));
 }
@@ -81,7 +82,7 @@ fn a_client_is_not_blamed_for_a_counter_that_the_server_lost() {
 #[test]
 fn the_counterexample_of_a_defect_spares_the_corrected_client() {
     let document = json("--lock redis-unchecked --faults pause --max-faults 1 --seeds 200", 1);
-    assert!(causes(&document, "inherent").iter().any(|it| it.contains("bounded pause")), "{document}");
+    assert!(causes(&document, "inherent").iter().any(|cause| cause.contains("bounded pause")), "{document}");
     let (dir, example) = (scratch("defect-control"), &findings(&document)[0]["counterexample"]);
     let text = example["scenario"].as_str().unwrap().replace("[\"redis-unchecked\"]", "[\"redis\"]");
     fs::write(dir.join("fixed.toml"), text + "fixed = true\n").unwrap();
@@ -94,7 +95,9 @@ fn the_counterexample_of_a_defect_spares_the_corrected_client() {
 fn slow_a_service_has_a_defect_if_its_corrected_version_survives_the_same_fault() {
     let flags = "--defects-only --property contract --faults pause --max-faults 1 --seeds 128 --lock";
     assert!(
-        causes(&json(&format!("{flags} etcd-3.4.3"), 1), "defect").iter().any(|it| it.starts_with("tenure"))
+        causes(&json(&format!("{flags} etcd-3.4.3"), 1), "defect")
+            .iter()
+            .any(|cause| cause.starts_with("tenure"))
     );
     json(&format!("{flags} etcd"), 0);
 }
@@ -118,9 +121,10 @@ fn a_fault_can_delay_one_request_or_response() {
         let scenario = fencepost::scenarios::Scenario::parse("held", "held.toml", &text).unwrap();
         let config = scenario.run_config(scenario.rows()[0], 0);
         let (output, messages) = fencepost::models::harness::messages::run_listing_messages(&config);
-        let sent_ns = messages.iter().find(|it| it.event == event).unwrap().time_ns;
-        let is_hold =
-            |it: &&fencepost::checker::history::Entry| format!("{:?}", it.event).contains("HoldMessage");
+        let sent_ns = messages.iter().find(|message| message.event == event).unwrap().time_ns;
+        let is_hold = |entry: &&fencepost::checker::history::Entry| {
+            format!("{:?}", entry.event).contains("HoldMessage")
+        };
         assert_eq!(output.entries.iter().find(is_hold).unwrap().time_ns, sent_ns, "{event}");
         assert_eq!(output.engine_digest, fencepost::models::harness::run::run(&config).engine_digest);
     }
@@ -145,7 +149,8 @@ fn a_weakness_of_the_service_is_no_defect_of_a_client_that_exposes_it() {
 #[ignore = "exhaustive: .ci/full runs it"]
 fn a_counterexample_shows_the_own_defect_of_a_lock_that_also_lacks_a_check() {
     let document = json("--lock etcd-jetcd --faults cut,clock-step --max-faults 1 --seeds 400", 1);
-    let is_unchecked = |it: &&Value| it["cause"] == "client: wrote after its deadline without a check";
+    let is_unchecked =
+        |finding: &&Value| finding["cause"] == "client: wrote after its deadline without a check";
     let example = &findings(&document).iter().find(is_unchecked).unwrap()["counterexample"];
     assert!(example["faults"][0].as_str().unwrap().starts_with("clock-step"), "{example}");
 }

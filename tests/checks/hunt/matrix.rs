@@ -108,9 +108,9 @@ fn an_unknown_lock_gets_a_suggestion() {
 
 /// Runs each built-in scenario within a cell's class under the fence that the cell calls sufficient.
 fn assert_uncontradicted(document: &Value, seeds: u64) {
-    let scenarios: Vec<_> = builtin::all().iter().map(|it| it.scenario().unwrap()).collect();
+    let scenarios: Vec<_> = builtin::all().iter().map(|builtin| builtin.scenario().unwrap()).collect();
     let mut compared = 0;
-    for name in document["locks"].as_array().unwrap().iter().map(|it| it["lock"].as_str().unwrap()) {
+    for name in document["locks"].as_array().unwrap().iter().map(|row| row["lock"].as_str().unwrap()) {
         let lock = catalogue::lock(name).unwrap();
         for family in FAMILIES {
             let (result @ ("held" | "fenced" | "saved"), fence) = cell(document, name, family.name) else {
@@ -118,19 +118,26 @@ fn assert_uncontradicted(document: &Value, seeds: u64) {
             };
             let fence = catalogue::fence(fence.unwrap_or("off")).unwrap();
             let row = Row { lock, fence, workload: catalogue::workload("ledger").unwrap() };
-            let within = scenarios.iter().filter(|it| it.locks.contains(&lock) && family.covers(it, lock));
-            for scenario in within.filter(|it| it.workloads.contains(&row.workload)) {
+            let within = scenarios
+                .iter()
+                .filter(|scenario| scenario.locks.contains(&lock) && family.covers(scenario, lock));
+            for scenario in within.filter(|scenario| scenario.workloads.contains(&row.workload)) {
                 for seed in 0..seeds {
-                    let it = run_seed(&scenario.run_config(row, seed)).unwrap().analysis;
+                    let analysis = run_seed(&scenario.run_config(row, seed)).unwrap().analysis;
                     let place = format!("{name} under {}: {}, seed {seed}", family.name, scenario.name);
                     assert_eq!(
-                        it.counts.lost_debits + it.counts.double_debits + it.counts.phantom_debits,
+                        analysis.counts.lost_debits
+                            + analysis.counts.double_debits
+                            + analysis.counts.phantom_debits,
                         0,
                         "{place}"
                     );
-                    let is_blamed =
-                        it.findings.iter().any(|it| it.blame.party() == Party::Service && !it.dormant);
-                    let has_failed = is_blamed || it.counts.double_grants + it.counts.token_faults > 0;
+                    let is_blamed = analysis
+                        .findings
+                        .iter()
+                        .any(|finding| finding.blame.party() == Party::Service && !finding.dormant);
+                    let has_failed =
+                        is_blamed || analysis.counts.double_grants + analysis.counts.token_faults > 0;
                     assert!(
                         result == "saved" || lock.data == DataPlacement::WithLock || !has_failed,
                         "{place}"

@@ -56,7 +56,7 @@ fn the_findings_of_a_release_become_regression_tests() {
     assert_eq!(run(&dir, "merge hunt-1.json hunt-2.json --save found").code, 1);
     let read = |name| fs::read_to_string(dir.join("found").join(name)).unwrap();
     // The finding without a fault does not occur with the current model of ZooKeeper's client.
-    let all = names_in(&dir.join("found")).into_iter().map(read).filter(|it| it.contains("[[faults]]"));
+    let all = names_in(&dir.join("found")).into_iter().map(read).filter(|text| text.contains("[[faults]]"));
     let all = Vec::from_iter(all);
     assert_eq!(all.len(), 2);
     for found in all {
@@ -68,7 +68,7 @@ fn the_findings_of_a_release_become_regression_tests() {
 fn no_output_calls_a_reproduced_failure_a_pass() {
     let dir = scratch("finding-outputs");
     run(&dir, "hunt --lock redis --faults pause,kill --seeds 400 --save found");
-    let files = Vec::from_iter(names_in(&dir.join("found")).iter().map(|it| format!("found/{it}")));
+    let files = Vec::from_iter(names_in(&dir.join("found")).iter().map(|name| format!("found/{name}")));
     assert!(files.len() > 1);
     let mut suite = program(&["suite", "found", "--json", "all.json", "--junit", "all.xml", "--github"]);
     let suite = Ran::of(suite.current_dir(&dir).env("GITHUB_STEP_SUMMARY", "all.md").output().unwrap());
@@ -102,7 +102,7 @@ fn seed_of_recurrence(dir: &Path, text: &str) -> u64 {
     let (_, failure) = ran.stdout.split_once("NOT AS EXPECTED").unwrap();
     let (_, arguments) = failure.lines().find_map(|line| line.split_once(" replay ")).unwrap();
     assert!(run(dir, &format!("replay {arguments}")).stdout.contains(" LOST "), "{arguments}");
-    arguments.split(' ').skip_while(|it| *it != "--seed").nth(1).unwrap().parse().unwrap()
+    arguments.split(' ').skip_while(|argument| *argument != "--seed").nth(1).unwrap().parse().unwrap()
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn a_changed_timing_is_not_a_fix() {
     assert_eq!(seed_of_recurrence(&dir, &moved) / 1_000_000_000, 1);
     let outlasted = found.replace("lease = \"30s\"", "lease = \"60s\"");
     assert_eq!(seed_of_recurrence(&dir, &outlasted) / 1_000_000_000, 2);
-    let unblamed = Vec::from_iter(outlasted.lines().filter(|it| !it.starts_with("blame"))).join("\n");
+    let unblamed = Vec::from_iter(outlasted.lines().filter(|line| !line.starts_with("blame"))).join("\n");
     assert_eq!(seed_of_recurrence(&dir, &unblamed) / 1_000_000_000, 2);
     assert_suite(&dir, &found.replace("\"off\"", "\"cas\""), 0, "1 passed");
 }

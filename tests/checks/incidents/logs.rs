@@ -27,7 +27,7 @@ fn a_log_leads_to_its_diagnosis() {
         let checked = run("check a.log b.log --merge").stdout;
         assert!(unwrapped(&checked).contains(inference), "{checked}");
         let checked = checked.replace("\\\n      ", "");
-        let (_, command) = checked.lines().find_map(|it| it.split_once(" review ")).expect(&checked);
+        let (_, command) = checked.lines().find_map(|line| line.split_once(" review ")).expect(&checked);
         let document = diagnosis(command);
         assert_eq!(
             names(&document, "causes").contains(&"as-given"),
@@ -56,7 +56,7 @@ fn a_grant_that_is_logged_late_in_its_lease_is_no_slow_job() {
 fn a_logged_renewal_reaches_the_diagnosis() {
     let dir = scratch("logged-renewal");
     let lines = ["00Z [a] got", "20Z [a] kept", "40Z [b] got", "45Z [a] left", "46Z [b] left"];
-    fs::write(dir.join("a.log"), lines.map(|it| format!("2026-03-02T09:00:{it}\n")).concat()).unwrap();
+    fs::write(dir.join("a.log"), lines.map(|line| format!("2026-03-02T09:00:{line}\n")).concat()).unwrap();
     let ran = run_in(&dir, "check a.log --pattern (?<acquire>got)|(?<renew>kept)|(?<release>left) --ttl 30s");
     assert!(ran.stdout.contains("--set renew=on"), "{}{}", ran.stdout, ran.stderr);
 }
@@ -65,7 +65,7 @@ fn a_logged_renewal_reaches_the_diagnosis() {
 fn a_log_that_does_not_show_the_start_of_a_lease_does_not_convict_the_service() {
     let dir = scratch("session-lease");
     let lines = ["00:58.114Z [a] got", "01:40.180Z [b] got", "02:38.181Z [b] left", "03:26.116Z [a] left"];
-    fs::write(dir.join("a.log"), lines.map(|it| format!("2026-03-02T09:{it}\n")).concat()).unwrap();
+    fs::write(dir.join("a.log"), lines.map(|line| format!("2026-03-02T09:{line}\n")).concat()).unwrap();
     let check =
         |ttl| run_in(&dir, &format!("check a.log --pattern (?<acquire>got)|(?<release>left) --ttl {ttl}"));
     let text = unwrapped(&check("60s").stdout);

@@ -35,13 +35,18 @@ fn audit(server: &str, client: &str, defects: &[&str]) -> Value {
     let card = card(server, client, if defects == ["release"] { 3 } else { i32::from(!defects.is_empty()) });
     let checks = card["checks"].as_array().unwrap();
     let names = |is_selected: fn(&Value) -> bool| -> Vec<_> {
-        checks.iter().filter(|it| is_selected(it)).map(|it| it["name"].as_str().unwrap()).collect()
+        let selected = checks.iter().filter(|check| is_selected(check));
+        selected.map(|check| check["name"].as_str().unwrap()).collect()
     };
-    assert_eq!(names(|it| it["status"] == "failed" && it["severity"] != "caution"), defects, "{card:#}");
-    assert_eq!(names(|it| it["status"] == "inconclusive"), [""; 0], "{card:#}");
-    let passed = names(|it| it["status"] == "passed");
+    assert_eq!(
+        names(|check| check["status"] == "failed" && check["severity"] != "caution"),
+        defects,
+        "{card:#}"
+    );
+    assert_eq!(names(|check| check["status"] == "inconclusive"), [""; 0], "{card:#}");
+    let passed = names(|check| check["status"] == "passed");
     let untested =
-        Vec::from_iter(COMMON.into_iter().filter(|it| !passed.contains(it) && !defects.contains(it)));
+        Vec::from_iter(COMMON.into_iter().filter(|name| !passed.contains(name) && !defects.contains(name)));
     // That experiment waits for the holder's lease to end.
     let needs_lease = card["behaviour"]["lease_ns"].is_null().then_some("release-owner");
     assert_eq!(untested, needs_lease.as_slice(), "{card:#}");
@@ -51,11 +56,11 @@ fn audit(server: &str, client: &str, defects: &[&str]) -> Value {
 /// Asserts that a request of A, which starts with `request`, is among the evidence of a check.
 #[track_caller]
 fn assert_blames(card: &Value, check: &str, request: &str) {
-    let check = card["checks"].as_array().unwrap().iter().find(|it| it["name"] == check).unwrap();
-    let steps = check["evidence"].as_array().unwrap().iter().filter(|it| it["actor"] == "A");
+    let check = card["checks"].as_array().unwrap().iter().find(|result| result["name"] == check).unwrap();
+    let steps = check["evidence"].as_array().unwrap().iter().filter(|step| step["actor"] == "A");
     // A ping can arrive in one piece with the request.
-    let mut requests = steps.flat_map(|it| it["action"].as_str().unwrap().split("; "));
-    assert!(requests.any(|it| it.starts_with(request)), "{check:#}");
+    let mut requests = steps.flat_map(|step| step["action"].as_str().unwrap().split("; "));
+    assert!(requests.any(|sent| sent.starts_with(request)), "{check:#}");
 }
 
 #[test]
@@ -198,7 +203,7 @@ fn real_mysql_hang_behind_a_stalled_transaction_is_explained() {
             .as_array()
             .unwrap()
             .iter()
-            .all(|it| it["status"] != "inconclusive" || it["severity"] == "caution"),
+            .all(|check| check["status"] != "inconclusive" || check["severity"] == "caution"),
         "{card:#}"
     );
 }

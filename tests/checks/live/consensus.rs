@@ -31,7 +31,7 @@ impl Process {
         let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
         let output = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
         thread::spawn(move || {
-            output.map(|text| (Instant::now(), number, text)).try_for_each(|it| lines.send(it))
+            output.map(|text| (Instant::now(), number, text)).try_for_each(|line| lines.send(line))
         });
         Process(child)
     }
@@ -46,7 +46,7 @@ impl Drop for Process {
 
 fn free_ports<const N: usize>() -> [u16; N] {
     let listeners = [(); N].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    listeners.map(|it| it.local_addr().unwrap().port())
+    listeners.map(|listener| listener.local_addr().unwrap().port())
 }
 
 /// The effect of a restart on the leading client.
@@ -73,7 +73,7 @@ fn simulate(lock: &str, parameters: &str, target: &str, down: Duration) -> Vec<R
         let entries = run(&scenario.run_config(scenario.rows()[0], seed)).entries;
         let mut changes = entries.iter().filter_map(|entry| match &entry.event {
             Event::Ok(op) if op.f == F::Acquire => Some((Duration::from_nanos(entry.time_ns), op.worker)),
-            Event::Cease(it) => Some((Duration::from_nanos(entry.time_ns), it.worker)),
+            Event::Cease(cease) => Some((Duration::from_nanos(entry.time_ns), cease.worker)),
             _ => None,
         });
         let [(_, leader), (stopped, stopper), (led, successor)] = [(); 3].map(|()| changes.next().unwrap());
@@ -95,11 +95,11 @@ fn assert_agrees(real: Recovery, model: &[Recovery], tolerance: Duration) {
         times.sort();
         times[times.len() / 2]
     };
-    let (stops_after, outage) = (median(|it| it.stops_after), median(|it| it.outage));
+    let (stops_after, outage) = (median(|recovery| recovery.stops_after), median(|recovery| recovery.outage));
     #[allow(clippy::print_stdout, reason = "docs/validation.md quotes these times")]
     {
         println!("real: {real:?}; the model's leader stops after {stops_after:.2?}, for {outage:.2?}");
     }
     assert!(real.stops_after.abs_diff(stops_after) <= tolerance && real.outage.abs_diff(outage) <= tolerance);
-    assert!(model.iter().any(|it| it.is_same_leader == real.is_same_leader), "{model:?}");
+    assert!(model.iter().any(|simulated| simulated.is_same_leader == real.is_same_leader), "{model:?}");
 }

@@ -43,20 +43,22 @@ fn verdict(sandbox: &Sandbox, mut command: Command) -> String {
     sandbox.assert_clean();
     let card: Value = serde_json::from_str(&ran.stdout).unwrap_or_else(|_| panic!("{}", ran.stderr));
     assert_described(&published("job-audit.schema.json"), card.clone(), "/checks/0");
-    let decisive = card["checks"].as_array().unwrap().iter().filter(|it| it["severity"] == "safety");
-    let describe = |it: &Value| {
-        format!(" {} {}", it["name"], it["finding"]["mistake"]).replace('"', "").replace(" null", "")
+    let decisive = card["checks"].as_array().unwrap().iter().filter(|check| check["severity"] == "safety");
+    let describe = |check: &Value| {
+        format!(" {} {}", check["name"], check["finding"]["mistake"]).replace('"', "").replace(" null", "")
     };
-    let findings =
-        decisive.filter(|it| it["status"] == "failed" || it["status"] == "inconclusive").map(describe);
+    let findings = decisive
+        .filter(|check| check["status"] == "failed" || check["status"] == "inconclusive")
+        .map(describe);
     format!("{}{}", ran.code, String::from_iter(findings))
 }
 
 #[track_caller]
 fn assert_cases(flags: &str, cases: &[(&str, &str)]) {
     let sandbox = Sandbox::new(&format!("job-{}", cases[0].0));
-    let found = cases.iter().map(|it| (it.0, verdict(&sandbox, case(&sandbox, it.0, flags))));
-    assert_eq!(Vec::from_iter(found), Vec::from_iter(cases.iter().map(|it| (it.0, it.1.to_owned()))));
+    let found = cases.iter().map(|&(name, _)| (name, verdict(&sandbox, case(&sandbox, name, flags))));
+    let expected = cases.iter().map(|&(name, verdict)| (name, verdict.to_owned()));
+    assert_eq!(Vec::from_iter(found), Vec::from_iter(expected));
 }
 
 #[test]
@@ -104,7 +106,8 @@ fn real_job_example_fails_in_every_format_and_its_schedule_repeats() {
     let mut command = sandbox.command("audit --json a.json --junit a.xml --markdown a.md --report a.html");
     command.arg(format!("{ROOT}/examples/job/broken.toml"));
     let ran = sandbox.run(command, 1);
-    for output in ["a.json", "a.xml", "a.md", "a.html"].map(|it| sandbox.read(it)).iter().chain([&ran.stdout])
+    for output in
+        ["a.json", "a.xml", "a.md", "a.html"].map(|file| sandbox.read(file)).iter().chain([&ran.stdout])
     {
         assert_says(
             output,
@@ -308,10 +311,10 @@ fn real_jobs_need_only_the_servers_that_they_use() {
     let path = std::env::var_os("PATH").unwrap();
     // Redis may share its directory with programs that are needed.
     fs::create_dir(sandbox.path("bin")).unwrap();
-    let python = std::env::split_paths(&path).map(|it| it.join("python3")).find(|it| it.is_file()).unwrap();
-    for program in
-        std::env::split_paths(&path).map(|it| it.join("postgres")).filter(|it| it.is_file()).take(1)
-    {
+    let candidates =
+        |name: &'static str| std::env::split_paths(&path).map(move |directory| directory.join(name));
+    let python = candidates("python3").find(|program| program.is_file()).unwrap();
+    for program in candidates("postgres").filter(|program| program.is_file()).take(1) {
         std::os::unix::fs::symlink(program, sandbox.path("bin/postgres")).unwrap();
     }
     fs::write(sandbox.path("schema.sql"), include_str!("../../jobs/schema.sql")).unwrap();

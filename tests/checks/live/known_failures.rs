@@ -56,7 +56,8 @@ fn the_page_classifies_each_stored_failure_as_its_card_does() {
             assert!(cell.contains(check), "{check} is in the wrong column: {row}");
 
             let heading = format!("{library}: {}\n", known["title"].as_str().unwrap());
-            let entry = unwrapped(section.split("### ").find(|it| it.starts_with(&heading)).expect(&heading));
+            let entry =
+                unwrapped(section.split("### ").find(|entry| entry.starts_with(&heading)).expect(&heading));
             let sources = known["sources"].as_array().unwrap();
             assert!(!sources.is_empty(), "{heading}");
             let facts = [&known["basis"], &known["fixed_in"], &known["unfixed_in"]];

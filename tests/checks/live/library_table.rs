@@ -18,14 +18,16 @@ use serde_json::{Value, json};
 fn libraries_behave_as_their_models_say() {
     let stored =
         std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/.ci/libraries.jsonl")).unwrap();
-    let cards = Vec::from_iter(stored.lines().map(|it| serde_json::from_str::<Value>(it).unwrap()));
+    let cards = Vec::from_iter(stored.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()));
     let (mut contradictions, mut compared) = (Vec::new(), 0);
     for (name, adapter) in adapters() {
-        let card =
-            cards.iter().find(|it| it["adapter"] == name).unwrap_or_else(|| panic!("{name} has never run"));
+        let card = cards
+            .iter()
+            .find(|card| card["adapter"] == name)
+            .unwrap_or_else(|| panic!("{name} has never run"));
         assert_eq!(card["election"], adapter.is_election, "{name}");
         let Some(library) = catalogue::library(name) else { continue };
-        let driver = SHIPPED.iter().find(|it| it.name == name).and_then(|it| it.driver);
+        let driver = SHIPPED.iter().find(|shipped| shipped.name == name).and_then(|shipped| shipped.driver);
         let model = model(driver, library);
         let (check, is_sound) = match adapter.is_election {
             true => ("step-down", model.check() != CheckDepth::None),
@@ -34,7 +36,7 @@ fn libraries_behave_as_their_models_say() {
         assert_eq!(card["statuses"][check], if is_sound { "passed" } else { "failed" }, "{name}: {check}");
         if !adapter.is_election {
             let found = compare(adapter.source, driver.is_some(), &model, library.omits, card);
-            contradictions.extend(found.into_iter().map(|it| format!("{name}: {it}")));
+            contradictions.extend(found.into_iter().map(|difference| format!("{name}: {difference}")));
         }
         compared += 1;
     }
@@ -56,7 +58,7 @@ fn compare(source: &str, has_driver: bool, model: &RunConfig, omits: &str, card:
     let measured = &card["behaviour"];
     let time = |field: &str| measured[field].as_u64().map(Duration::from_nanos);
     let lease = time("requested_lease_ns").unwrap();
-    let exactly = |it: Duration| it..=it;
+    let exactly = |duration: Duration| duration..=duration;
     let policy = model.request_policy();
     // The audit measures this on a release.
     let resends = !matches!(policy.resends, Resends::Never | Resends::Renewals(..))
@@ -66,7 +68,8 @@ fn compare(source: &str, has_driver: bool, model: &RunConfig, omits: &str, card:
     let mut found = Vec::new();
     let flags =
         [("renews", model.renew_every().is_some()), ("has_tokens", model.has_tokens()), ("resends", resends)];
-    for (field, expected) in flags.into_iter().filter(|(field, it)| measured[field] != json!(it)) {
+    for (field, expected) in flags.into_iter().filter(|(field, expected)| measured[field] != json!(expected))
+    {
         found.push(format!("{field} is {}, but {expected} in the table", measured[field]));
     }
     // A model leaves out a check that the application has to ask for, as an adapter with `check` does.
@@ -79,16 +82,17 @@ fn compare(source: &str, has_driver: bool, model: &RunConfig, omits: &str, card:
         ));
     }
 
-    let period = model.renew_every().map(|it| lease.mul_f64(it.div_duration_f64(model.lease)));
+    let period = model.renew_every().map(|interval| lease.mul_f64(interval.div_duration_f64(model.lease)));
     // The Go client for etcd, like its model, looks for a due keepalive only twice a second.
     let tick = if model.lock.family.name == "etcd" { 500 } else { 1 };
-    let period = period.map(|it| Duration::from_millis((it.as_millis() as u64).next_multiple_of(tick)));
+    let period =
+        period.map(|period| Duration::from_millis((period.as_millis() as u64).next_multiple_of(tick)));
     let retry = match model.lock.profile().renews_session {
         // The waiters of a session lock watch a key.
         true => None,
         false if measured["subscribes"] == true && omits.contains("waiting by pub/sub") => None,
         // This adapter replaces the library's default.
-        false if ["retry_ms", "setup.retry"].iter().any(|it| source.to_lowercase().contains(it)) => {
+        false if ["retry_ms", "setup.retry"].iter().any(|option| source.to_lowercase().contains(option)) => {
             time("requested_retry_ns").map(exactly)
         }
         // The delay is part of the base lock's protocol, so the table says only that the client polls.
@@ -104,15 +108,17 @@ fn compare(source: &str, has_driver: bool, model: &RunConfig, omits: &str, card:
         // Such an adapter sets a timeout of its own, which the table does not have.
         _ if !has_driver => {}
         // A client that keeps its connection shows a timeout only by its next attempt.
-        Timeout::After(it) => {
-            let latest = it + time("retry_delay_ns").unwrap_or_default();
-            times.push(("request_timeout_ns", (it < lease).then_some(it..=latest)));
+        Timeout::After(timeout) => {
+            let latest = timeout + time("retry_delay_ns").unwrap_or_default();
+            times.push(("request_timeout_ns", (timeout < lease).then_some(timeout..=latest)));
         }
         Timeout::Never => times.push(("request_timeout_ns", None)),
         // The table has no value.
         _ => {}
     }
-    for (field, expected) in times.into_iter().filter(|(field, it)| !agrees(time(field), it.as_ref())) {
+    for (field, expected) in
+        times.into_iter().filter(|(field, expected)| !agrees(time(field), expected.as_ref()))
+    {
         found.push(format!("{field} is {:?}, but {expected:?} in the table", time(field)));
     }
     found
@@ -121,9 +127,11 @@ fn compare(source: &str, has_driver: bool, model: &RunConfig, omits: &str, card:
 /// Allows for a round trip and for scheduling, which only lengthen an interval.
 fn agrees(measured: Option<Duration>, expected: Option<&RangeInclusive<Duration>>) -> bool {
     match (measured, expected) {
-        (Some(it), Some(range)) => {
-            (range.start().mul_f64(0.9)..=range.end().mul_f64(1.2) + Duration::from_millis(30)).contains(&it)
+        (Some(measured), Some(range)) => {
+            let shortest = range.start().mul_f64(0.9);
+            let longest = range.end().mul_f64(1.2) + Duration::from_millis(30);
+            (shortest..=longest).contains(&measured)
         }
-        (it, range) => it.is_none() && range.is_none(),
+        (measured, range) => measured.is_none() && range.is_none(),
     }
 }

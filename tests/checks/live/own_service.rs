@@ -127,9 +127,10 @@ fn real_an_unseen_removal_is_not_blamed_on_the_service_as_a_fact() {
         let text = Ran::of(sandbox.command(&format!("check runs/{run}")).output().unwrap()).stdout;
         (run, text.split_whitespace().collect::<Vec<_>>().join(" "))
     });
-    let (run, text) = checked.into_iter().find(|it| it.1.contains("the lock service or a client")).unwrap();
+    let (run, text) =
+        checked.into_iter().find(|(_, text)| text.contains("the lock service or a client")).unwrap();
     assert!(!text.contains("(blame: the lock service)"), "{text}");
-    let line = text.split(" at ").position(|it| it.contains("the lock service or a client")).unwrap();
+    let line = text.split(" at ").position(|part| part.contains("the lock service or a client")).unwrap();
     let replay = sandbox.run(sandbox.command(&format!("replay runs/{run} --finding {line}")), 0).stdout;
     assert_says(&replay, &["Blame Unknown: a second client", "or a client removed it unseen"]);
 }

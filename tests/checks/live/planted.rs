@@ -93,8 +93,8 @@ const ELECTIONS: &[(&str, &[&str])] = &[
 fn named<'a>(card: &'a Value, status: &str, with_cautions: bool) -> Vec<&'a str> {
     let checks = card["checks"].as_array().unwrap().iter();
     let selected =
-        checks.filter(|it| it["status"] == status && (with_cautions || it["severity"] != "caution"));
-    selected.map(|it| it["name"].as_str().unwrap()).collect()
+        checks.filter(|check| check["status"] == status && (with_cautions || check["severity"] != "caution"));
+    selected.map(|check| check["name"].as_str().unwrap()).collect()
 }
 
 /// Returns the JSON of an audit, whose exit code must follow from the checks that are `expected` to fail.
@@ -108,9 +108,9 @@ fn assert_audit(sandbox: &Sandbox, command: Command, expected: &[&str]) -> Value
         _ => 0,
     };
     let card = sandbox.json(command, code);
-    let defects: Vec<_> = expected.iter().copied().filter(|it| severity(it) <= Availability).collect();
+    let defects: Vec<_> = expected.iter().copied().filter(|name| severity(name) <= Availability).collect();
     assert_eq!(named(&card, "failed", false), defects, "{card:#}");
-    assert!(expected.iter().all(|it| named(&card, "failed", true).contains(it)), "{card:#}");
+    assert!(expected.iter().all(|name| named(&card, "failed", true).contains(name)), "{card:#}");
     card
 }
 
@@ -170,7 +170,8 @@ fn real_audit_passes_a_correct_client() {
 #[ignore = "needs Redis and redis-py: .ci/run runs it"]
 fn real_audit_proves_that_get_and_del_is_not_atomic() {
     let card = assert_planted("get-del", &["release-owner"]);
-    let check = card["checks"].as_array().unwrap().iter().find(|it| it["name"] == "release-owner").unwrap();
+    let check =
+        card["checks"].as_array().unwrap().iter().find(|check| check["name"] == "release-owner").unwrap();
     let proof = check["evidence"].to_string();
     assert_says(&proof, &["GET {lock}", " before DEL {lock}", "1; deletes B's lock"]);
 }

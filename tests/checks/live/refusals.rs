@@ -58,7 +58,7 @@ fn a_failed_build_says_what_it_needs_and_is_not_cached() {
 fn every_builtin_scenario_is_planned_or_refused_on_every_server() {
     for builtin in builtin::all() {
         let scenario = builtin.scenario().unwrap();
-        for (server, _) in Plan::servers_for(&scenario).into_iter().filter(|it| it.0 != "none") {
+        for (server, _) in Plan::servers_for(&scenario).into_iter().filter(|(server, _)| *server != "none") {
             let subject = Subject::command("true", server).unwrap();
             if let Err(error) = Plan::new(&scenario, subject, &RowFilter::default(), None) {
                 assert!(!["gc-pause", "failover"].contains(&&*scenario.name), "{server}: {error}");

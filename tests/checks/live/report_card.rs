@@ -44,7 +44,8 @@ fn real_every_output_has_the_same_conclusion() {
     let sandbox = Sandbox::new("card-outputs");
     let flags = "--json a.json --junit a.xml --markdown a.md --report a.html --allow quorum";
     let ran = sandbox.run(audit(&sandbox, "always-grants", flags), 1);
-    for output in ["a.json", "a.xml", "a.md", "a.html"].map(|it| sandbox.read(it)).iter().chain([&ran.stdout])
+    for output in
+        ["a.json", "a.xml", "a.md", "a.html"].map(|file| sandbox.read(file)).iter().chain([&ran.stdout])
     {
         assert_says(output, &["file-lease 1.0", "can admit a second holder", "exclusion"]);
     }
@@ -66,8 +67,11 @@ fn real_a_signal_leaves_no_pass_and_no_process() {
     assert_eq!((ran.code, has_started), (130, true), "{}", ran.stderr);
     let card: Value = serde_json::from_str(&ran.stdout).unwrap();
     let checks = card["checks"].as_array().unwrap();
-    assert!(checks.iter().any(|it| it["name"] == "release" && it["experiments"] != 0), "{card:#}");
-    assert!(card["interrupted"] == true && checks.iter().all(|it| it["status"] != "passed"), "{card:#}");
+    assert!(checks.iter().any(|check| check["name"] == "release" && check["experiments"] != 0), "{card:#}");
+    assert!(
+        card["interrupted"] == true && checks.iter().all(|check| check["status"] != "passed"),
+        "{card:#}"
+    );
     sandbox.assert_clean();
 }
 

@@ -50,7 +50,7 @@ fn real_pauses_break_every_shipped_library_without_root() {
     ];
     let sandbox = Sandbox::new("unprivileged");
     fs::copy(env!("CARGO_BIN_EXE_fencepost"), sandbox.path("fencepost")).unwrap();
-    for library in fencepost_live::adapter::SHIPPED.iter().map(|it| it.name) {
+    for library in fencepost_live::adapter::SHIPPED.iter().map(|adapter| adapter.name) {
         let mut command = Command::new(sandbox.path("fencepost"));
         command.args(PAUSE.split(' ')).args(["--library", library]).current_dir(&sandbox.0);
         command.env("TMPDIR", sandbox.path("tmp")).env("HOME", &sandbox.0);
@@ -158,7 +158,7 @@ fn real_cluster_loses_a_grant_in_a_failover_as_the_model_predicts() {
     assert_eq!(nonzero(&document, "/lost_debits"), [true, false], "{document}");
     // Double holders and lost debits, without a fence and with one.
     let comparisons = document["live"]["comparisons"].as_array().unwrap();
-    let predicted = Vec::from_iter(comparisons.iter().map(|it| it["model"]["hits"] != 0));
+    let predicted = Vec::from_iter(comparisons.iter().map(|comparison| comparison["model"]["hits"] != 0));
     assert_eq!(predicted, [true, true, true, false], "{document}");
-    assert!(comparisons.iter().all(|it| it["agrees"] == true), "{document}");
+    assert!(comparisons.iter().all(|comparison| comparison["agrees"] == true), "{document}");
 }

@@ -151,7 +151,7 @@ fn third_party_counterexamples_are_minimized() {
         let text = String::from_utf8(output.stdout).unwrap();
         let text = text.split_ascii_whitespace().collect::<Vec<_>>().join(" ");
         let numbers: Vec<&str> =
-            text.split("(line ").skip(1).filter_map(|it| it.split([')', ',']).next()).collect();
+            text.split("(line ").skip(1).filter_map(|rest| rest.split([')', ',']).next()).collect();
         all += &format!("{file}: {}\n", numbers.join(", "));
     }
     assert_eq!(all, COUNTEREXAMPLE_LINES);

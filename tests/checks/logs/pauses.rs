@@ -10,7 +10,7 @@ fn log(name: &str) -> String {
 }
 
 fn read(bytes: impl AsRef<[u8]>, unit: Option<Unit>) -> Result<Pauses, String> {
-    Pauses::read(&[Source::bytes("file", bytes.as_ref())], unit).map_err(|it| it.to_string())
+    Pauses::read(&[Source::bytes("file", bytes.as_ref())], unit).map_err(|error| error.to_string())
 }
 
 /// Returns the number of pauses, their sum in nanoseconds and the period in milliseconds.
@@ -44,9 +44,9 @@ fn totals_match_an_independent_count() {
         let text = log(name);
         let windows = Vec::from_iter(text.replace('\n', "\r\n").encode_utf16().flat_map(u16::to_le_bytes));
         let journal =
-            String::from_iter(text.lines().map(|it| format!("Mar 04 09:00:01 host app[7]: {it}\n")));
+            String::from_iter(text.lines().map(|line| format!("Mar 04 09:00:01 host app[7]: {line}\n")));
         let docker = String::from_iter(
-            text.lines().map(|it| format!("{}\n", serde_json::json!({ "log": format!("{it}\n") }))),
+            text.lines().map(|line| format!("{}\n", serde_json::json!({ "log": format!("{line}\n") }))),
         );
         let pasted = text.replace(' ', "\u{a0}");
         for bytes in [text.as_bytes(), pasted.as_bytes(), &windows, journal.as_bytes(), docker.as_bytes()] {
@@ -62,7 +62,7 @@ fn totals_match_an_independent_count() {
 #[test]
 fn rotated_files_add_up_but_have_no_period_if_joined_out_of_order() {
     let files = ["", ".1", ".0"].map(|suffix| log(&format!("g1-17-rotated.log{suffix}")));
-    let sources = files.each_ref().map(|it| Source::bytes("gc.log", it));
+    let sources = files.each_ref().map(|file| Source::bytes("gc.log", file));
     assert_eq!(totals(&Pauses::read(&sources, None).unwrap()), (27, 403_869_000, Some(966)));
     let joined = read(files.concat(), None).unwrap();
     assert!(joined.period_ns.unwrap_err().contains("line 4: time goes back"));

@@ -52,7 +52,7 @@ fn links_between_documents_resolve() {
             assert!(target.exists(), "{page}: {link}");
             if !anchor.is_empty() {
                 let target = read(&target);
-                assert!(anchors(&target).iter().any(|it| it == anchor), "{page}: {link}");
+                assert!(anchors(&target).iter().any(|defined| defined == anchor), "{page}: {link}");
             }
             seen += 1;
         }

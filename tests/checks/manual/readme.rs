@@ -238,7 +238,7 @@ fn run_samples(tier: Tier) {
         let text = read(&page);
         let samples = samples(&text);
         assert_commands_are_shown(&page, &text, &Vec::from_iter(samples.iter().flatten()));
-        let due = samples.iter().filter(|sample| sample.last().is_some_and(|it| it.tier(&page) == tier));
+        let due = samples.iter().filter(|sample| sample.last().is_some_and(|last| last.tier(&page) == tier));
         let due = Vec::from_iter(due.flatten());
         run_page(&page, &text, &due, tier);
         count += due.len();

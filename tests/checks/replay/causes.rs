@@ -127,7 +127,8 @@ fn a_hunt_schedules_a_migration_and_its_counterexample_replays() {
     };
     let completed = hunt("slot-migration");
     assert!(completed["coverage"]["faults_fired"]["slot-migration"].as_u64().unwrap() > 20, "{completed}");
-    let blames_service = |it: &&serde_json::Value| it["cause"].as_str().unwrap().starts_with("service");
+    let blames_service =
+        |finding: &&serde_json::Value| finding["cause"].as_str().unwrap().starts_with("service");
     assert_eq!(completed["findings"].as_array().unwrap().iter().find(blames_service), None);
 
     let abandoned = hunt("abandoned-migration");

@@ -9,7 +9,9 @@ use crate::support::{fencepost, scratch};
 
 /// Returns the exit code and the output in one line. `@name` is a file in `tests/outages`.
 fn run(command: &str) -> (i32, String) {
-    let word = |it: &str| it.strip_prefix('@').map_or(it.to_owned(), |it| format!("tests/outages/{it}.toml"));
+    let word = |argument: &str| {
+        argument.strip_prefix('@').map_or(argument.to_owned(), |name| format!("tests/outages/{name}.toml"))
+    };
     let words = Vec::from_iter(command.split_whitespace().map(word));
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let ran = fencepost(&words);
@@ -29,8 +31,8 @@ fn document(command: &str) -> (i32, Value) {
 #[track_caller]
 fn assert_says(command: &str, wanted: &[&str], unwanted: &[&str]) {
     let (_, text) = run(command);
-    wanted.iter().for_each(|it| assert!(text.contains(it), "{command} lacks {it:?}:\n{text}"));
-    unwanted.iter().for_each(|it| assert!(!text.contains(it), "{command} has {it:?}:\n{text}"));
+    wanted.iter().for_each(|phrase| assert!(text.contains(phrase), "{command} lacks {phrase:?}:\n{text}"));
+    unwanted.iter().for_each(|phrase| assert!(!text.contains(phrase), "{command} has {phrase:?}:\n{text}"));
 }
 
 /// Writes a scenario with one row and one fault, and returns its path.

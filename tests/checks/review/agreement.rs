@@ -16,7 +16,7 @@ fn json(command: &str) -> Value {
 /// Checks one design, and returns its claim.
 fn agreed(lock: &str, fence: &str) -> String {
     let (dir, flags) = (scratch(&format!("agree-{lock}-{fence}")), format!("--lock {lock} --fence {fence}"));
-    let paths = ["json", "report", "markdown", "junit"].map(|it| (format!("--{it}"), dir.join(it)));
+    let paths = ["json", "report", "markdown", "junit"].map(|kind| (format!("--{kind}"), dir.join(kind)));
     let outputs = paths.iter().flat_map(|(flag, path)| [flag, path.to_str().unwrap()]);
     let ran = fencepost(&Vec::from_iter(["review"].into_iter().chain(words(&flags)).chain(outputs)));
     let [document, html, markdown, xml] = paths.map(|(_, path)| fs::read_to_string(path).expect(&ran.stderr));
@@ -28,7 +28,11 @@ fn agreed(lock: &str, fence: &str) -> String {
         1 | 3 => "FAILS.",
         _ => "NOT SHOWN TO BE SAFE.",
     };
-    assert!([&ran.stdout, &html, &markdown].iter().all(|it| it.contains(word)), "{flags}: {}", ran.stdout);
+    assert!(
+        [&ran.stdout, &html, &markdown].iter().all(|output| output.contains(word)),
+        "{flags}: {}",
+        ran.stdout
+    );
     assert_eq!(original["passed"], ran.code == 0, "{flags}");
     assert_eq!(claim == "fails", ran.code == 1, "{flags}");
     assert_eq!(xml.contains("<failure"), ran.code != 0, "{flags}");
@@ -37,7 +41,7 @@ fn agreed(lock: &str, fence: &str) -> String {
     // A review may find more than the scenario that it starts from, but never less.
     let row = &json(&format!("scenario gc-pause {flags} --workload ledger --seeds 20"))["rows"][0];
     assert!(row["claim"] != "fails" || original["faults"][0]["claim"] == "fails", "{flags}");
-    let is_weak = ["weak-fence", "unfenced", "restored"].iter().any(|it| row["basis"] == *it);
+    let is_weak = ["weak-fence", "unfenced", "restored"].iter().any(|basis| row["basis"] == *basis);
     assert!(!is_weak || ran.code != 0, "{flags}");
     let at_rest = &json(&format!("matrix --lock {lock} --seeds 1"))["locks"][0]["fails_without_fault"];
     let defect = original["defects"][0].as_str().unwrap_or_default();

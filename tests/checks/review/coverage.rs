@@ -13,7 +13,7 @@ fn reviewed(stage: Stage, flags: &str) -> (i32, String, Value) {
 
 #[track_caller]
 fn assert_has(text: &str, wanted: &[&str]) {
-    wanted.iter().for_each(|it| assert!(text.contains(it), "lacks {it:?}:\n{text}"));
+    wanted.iter().for_each(|phrase| assert!(text.contains(phrase), "lacks {phrase:?}:\n{text}"));
 }
 
 #[test]

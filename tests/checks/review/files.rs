@@ -124,12 +124,16 @@ fn a_file_is_read_up_to_each_limit_and_refused_beyond_it() {
         (parameter("clients = 1000"), parameter("clients = 1001"), "1000"),
         (parameter("jobs = 100000"), parameter("jobs = 100001"), "100000"),
         (parameter("lease = \"100ms\""), parameter("lease = \"99ms..1s\""), "at least 100ms"),
-        (head.clone(), parameter(&String::from_iter((0..257).map(|it| format!("k{it} = 1\n")))), "256 keys"),
+        (
+            head.clone(),
+            parameter(&String::from_iter((0..257).map(|number| format!("k{number} = 1\n")))),
+            "256 keys",
+        ),
         (head.clone(), parameter(&format!("{} = 1", "k".repeat(257))), "256 bytes in a key"),
         (head.clone(), format!("{head}fence = \"{}\"", "k".repeat(257)), "256 bytes in a string"),
     ];
     for name in ["lease", "work", "retry", "latency", "timeout", "give_up_after"] {
-        let [within, beyond] = ["24h", "86401s"].map(|it| parameter(&format!("{name} = \"{it}\"")));
+        let [within, beyond] = ["24h", "86401s"].map(|value| parameter(&format!("{name} = \"{value}\"")));
         cases.push((within, beyond, "at most 24h"));
     }
     for (within, beyond, expected) in cases {
@@ -172,7 +176,7 @@ fn a_suite_reviews_designs_and_its_shards_merge() {
     );
     assert_eq!(read(&dir, "all.xml").matches("<testsuite ").count(), 4);
     let json: Value = serde_json::from_str(&read(&dir, "all.json")).unwrap();
-    assert_eq!([0, 1].map(|it| &json["designs"][it]["exit_code"]), [&json!(0), &json!(1)]);
+    assert_eq!([0, 1].map(|index| &json["designs"][index]["exit_code"]), [&json!(0), &json!(1)]);
     assert_described(&published("suite.schema.json"), json, "/designs/0");
 
     for shard in ["1", "2"] {

@@ -10,7 +10,7 @@ use crate::support::{fencepost, scratch};
 #[ignore = "needs chromedriver: .ci/run runs it"]
 fn browser_the_page_leads_with_the_decision_and_shows_each_fix() {
     let dir = scratch("review-page");
-    let [log, page] = ["<b>gc.log", "review.html"].map(|it| dir.join(it));
+    let [log, page] = ["<b>gc.log", "review.html"].map(|name| dir.join(name));
     fs::write(&log, "[0s] Using G1\n[900s] GC(0) Pause Full 9000.0ms\n[901s] GC(1) Pause Full").unwrap();
     let flags = words("review --lock none --library redislock --leases 5s,30s --markdown -");
     let ran = fencepost(

@@ -160,7 +160,7 @@ fn a_failover_close_to_the_limit_is_not_a_pass() {
 #[test]
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_a_lock_that_never_recovers_has_an_unbounded_outage() {
-    let [stuck, expiring] = ["redis-py-no-timeout", "redis-py"].map(|it| review(it, "cas", ""));
+    let [stuck, expiring] = ["redis-py-no-timeout", "redis-py"].map(|lock| review(lock, "cas", ""));
     assert!(stuck.original.outage.unwrap().is_open);
     assert_eq!((stuck.original.exit(), stuck.original.defects()), (Exit::Liveness, vec![Defect::Stalls]));
     assert_eq!(changes(&stuck), "--library redis-py");
@@ -175,8 +175,9 @@ fn the_advice_is_limited_to_what_the_storage_can_do() {
         Review::run(&design, Failure::fixes, &Options::default(), &|_| {}).unwrap()
     };
     let s3 = fixed(Storage::S3);
-    let tried = s3.rejected.iter().chain(&s3.alternatives).map(|it| it.assessment.design.flags());
-    assert!(tried.into_iter().all(|it| !it.contains("read-write") && !it.contains("for-update")));
+    let tried =
+        s3.rejected.iter().chain(&s3.alternatives).map(|candidate| candidate.assessment.design.flags());
+    assert!(tried.into_iter().all(|flags| !flags.contains("read-write") && !flags.contains("for-update")));
     assert_eq!(changes(&s3), "--fence cas --set postgres_idle_timeout=1min");
     assert!(fixed(Storage::Http).fix.is_none(), "an API cannot protect a read followed by a write");
 }
@@ -184,7 +185,7 @@ fn the_advice_is_limited_to_what_the_storage_can_do() {
 #[test]
 #[ignore = "exhaustive: .ci/full runs it"]
 fn a_design_that_passes_unchanged_ranks_above_one_that_needs_a_fix() {
-    let reviews = ["redisson-sentinel", "postgres-for-update"].map(|it| review(it, "off", ""));
+    let reviews = ["redisson-sentinel", "postgres-for-update"].map(|lock| review(lock, "off", ""));
     assert_eq!(ranked(&reviews)[0].original.design.name(), "postgres-for-update");
     assert_eq!(reviews[1].advantage_over(&reviews[0]), Some(Advantage::NeedsNoChange));
     assert!(recommended(&reviews).unwrap().best().conditions().contains(&Condition::NoPromotion));
@@ -193,7 +194,7 @@ fn a_design_that_passes_unchanged_ranks_above_one_that_needs_a_fix() {
 #[test]
 #[ignore = "exhaustive: .ci/full runs it"]
 fn a_claim_to_withstand_a_fault_must_survive_a_search_with_this_client() {
-    let [go, java] = ["etcd-concurrency", "jetcd"].map(|it| assessed(it, "off", "lease=10s"));
+    let [go, java] = ["etcd-concurrency", "jetcd"].map(|lock| assessed(lock, "off", "lease=10s"));
     assert_eq!((&go.faults[1].outcome, go.faults[1].claim()), (&Outcome::Held, Claim::Withstands));
     // jetcd times its keepalives by the wall clock, which the scripted step does not expose.
     assert_eq!((java.faults[1].corrupted_runs(), java.faults[1].claim()), (0, Claim::Fails));
@@ -215,7 +216,7 @@ fn a_scenario_that_breaks_the_family_is_tried_on_the_design() {
     // break it.
     let settings = "lease=10min sentinel_down_after=2s redis_persistence=always";
     let original = assessed("redisson-sentinel", "off", settings);
-    let witness = original.witnesses.iter().find(|it| it.test == Some("failover")).unwrap();
+    let witness = original.witnesses.iter().find(|witness| witness.test == Some("failover")).unwrap();
     assert_eq!((original.faults[2].claim(), witness.known_from), (Claim::Fails, Some("wait-loses-election")));
     let scenario = witness.counterexample.parse("known.toml").unwrap();
     assert_eq!(scenario.locks[0].name, "redisson-sentinel");

@@ -17,7 +17,7 @@ fn exposure(lock: &str, settings: &str, lease_s: i64, pauses_ms: &[i64]) -> Expo
 
 #[test]
 fn the_chance_of_an_overlap_follows_renewal_and_expiry() {
-    let uniform = Vec::from_iter((1..=1_000).map(|it| it * 40));
+    let uniform = Vec::from_iter((1..=1_000).map(|step| step * 40));
     for (lock, settings, lease_s, pauses_ms, chance) in [
         // Renewed every 10 s, the lease has 20 to 30 s left.
         ("redis", "work=1h", 30, &[22_500][..], 0.25),
@@ -50,7 +50,7 @@ fn there_is_no_estimate_beyond_the_longest_pause_or_for_a_job_that_outlasts_its_
 fn slow_the_daily_rate_follows_the_stated_assumptions() {
     let [list, markdown] = {
         let dir = scratch("review-list");
-        ["pauses.txt", "review.md"].map(|it| dir.join(it))
+        ["pauses.txt", "review.md"].map(|name| dir.join(name))
     };
     std::fs::write(&list, "12s\n".repeat(80) + "20ms\n").unwrap();
     let flags = words(

@@ -118,7 +118,7 @@ fn slow_the_terminal_the_page_and_the_json_agree() {
             let (remedies, locks) = remedy.split_once('.').unwrap().0.split_once(": ").unwrap();
             for lock in locks.split(", ") {
                 assert!(
-                    remedies.split(" or ").all(|it| claim(rows, lock, it) == Some("withstands")),
+                    remedies.split(" or ").all(|remedy| claim(rows, lock, remedy) == Some("withstands")),
                     "{command}"
                 );
                 assert!(html.contains(&format!("needs {remedies}")), "{command}");
@@ -148,8 +148,8 @@ fn a_sweep_agrees_with_the_scenario_at_each_point() {
         let expected = rows.iter().map(|row| ["lock", "fence", "claim", "basis"].map(|key| text(row, key)));
         let found = records
             .iter()
-            .filter(|it| it[0] == pause)
-            .map(|it| [it[1], it[2], it[it.len() - 2], it[it.len() - 1]]);
+            .filter(|record| record[0] == pause)
+            .map(|record| [record[1], record[2], record[record.len() - 2], record[record.len() - 1]]);
         assert_eq!(Vec::from_iter(found), Vec::from_iter(expected));
     }
 }
@@ -163,7 +163,8 @@ fn slow_the_matrix_and_replay_advise_only_what_the_scenario_supports() {
         for (scenario, family) in [("gc-pause", "pause"), ("clock-step", "clock")] {
             let design = format!("{scenario} --lock {lock} --workload ledger");
             let rows = json(&format!("scenario {design} --seeds 4"), "rows");
-            let cell = rated["faults"].as_array().unwrap().iter().find(|it| it["fault"] == family).unwrap();
+            let cell =
+                rated["faults"].as_array().unwrap().iter().find(|cell| cell["fault"] == family).unwrap();
             assert_eq!(claim(&rows, lock, "off"), Some("fails"), "{design}");
             assert_eq!(
                 claim(&rows, lock, text(cell, "fence")),
@@ -175,7 +176,7 @@ fn slow_the_matrix_and_replay_advise_only_what_the_scenario_supports() {
             let story = one_line(&run(&format!("replay {design} --fence off --seed {seed}")).stdout);
             let advice =
                 story.split_once("Tested on this seed only").expect(&story).1.split_once(". ").unwrap().0;
-            for fence in advice.split("--fence ").skip(1).map(|it| it.split([' ', ',']).next().unwrap()) {
+            for fence in advice.split("--fence ").skip(1).map(|rest| rest.split([' ', ',']).next().unwrap()) {
                 assert_eq!(claim(&rows, lock, fence), Some("withstands"), "{design}: {advice}");
             }
         }
@@ -215,11 +216,12 @@ fn every_builtin_claim_to_withstand_a_fault_survives_a_hunt() {
     let (mut claims, mut refuted) = (0, Vec::new());
     for builtin in builtin::all() {
         let scenario = builtin.scenario().unwrap();
-        let withstands = |lock: &&_| scenario.explanation_of(lock).is_some_and(|it| it.withstands);
-        let libraries = catalogue::libraries().iter().map(|it| &it.lock);
+        let withstands =
+            |lock: &&_| scenario.explanation_of(lock).is_some_and(|explanation| explanation.withstands);
+        let libraries = catalogue::libraries().iter().map(|library| &library.lock);
         for lock in catalogue::LOCKS.iter().chain(libraries).filter(withstands) {
             let faults =
-                BTreeSet::from_iter(scenario.faults_of(lock).iter().map(|it| kinds::of(&it.what).name));
+                BTreeSet::from_iter(scenario.faults_of(lock).iter().map(|fault| kinds::of(&fault.what).name));
             let (faults, name) = (Vec::from_iter(faults).join(","), builtin.name);
             for workload in &scenario.workloads {
                 let design = format!("--lock {} --fence off --workload {}", lock.name, workload.name);

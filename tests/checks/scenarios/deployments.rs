@@ -67,7 +67,7 @@ fn advice_to_move_to_the_durable_service_can_be_run_as_printed() {
     ));
     let advice = ran.stdout.split("What would have helped").nth(1).unwrap();
     let command = advice[advice.find("replay ").unwrap()..].split("\n\n").next().unwrap();
-    let ran = fencepost(&Vec::from_iter(command.split_whitespace().filter(|it| *it != "\\")));
+    let ran = fencepost(&Vec::from_iter(command.split_whitespace().filter(|word| *word != "\\")));
     assert!(
         ran.stdout.contains("redisson@durable") && ran.stdout.contains("mutual exclusion held"),
         "{command}"

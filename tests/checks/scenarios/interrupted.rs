@@ -118,7 +118,7 @@ fn slow_sigterm_keeps_the_same_completed_seeds_in_every_row() {
     assert_eq!(document["expectations"]["judged"], false);
     let rows = document["rows"].as_array().unwrap();
     let seeds: Vec<u64> = rows.iter().map(|row| row["seeds"].as_u64().unwrap()).collect();
-    assert!(seeds.iter().all(|it| *it == seeds[0]), "{seeds:?}");
+    assert!(seeds.iter().all(|count| *count == seeds[0]), "{seeds:?}");
 
     let saved = saved.join("gc-pause-redis-off-ledger-0/run.json");
     assert!(saved.is_file(), "the first run that failed is saved");

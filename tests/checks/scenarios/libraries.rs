@@ -53,7 +53,7 @@ fn fencepost(arguments: &str) -> (i32, String) {
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     (
         output.status.code().unwrap(),
-        text.split_whitespace().filter(|it| *it != "\\").collect::<Vec<_>>().join(" "),
+        text.split_whitespace().filter(|word| *word != "\\").collect::<Vec<_>>().join(" "),
     )
 }
 
@@ -73,7 +73,7 @@ fn pottery_loses_debits_when_work_outlasts_the_lease() {
 
 #[test]
 fn a_long_job_breaks_exactly_the_libraries_that_let_a_lease_expire() {
-    for lock in catalogue::libraries().iter().map(|it| &it.lock) {
+    for lock in catalogue::libraries().iter().map(|library| &library.lock) {
         let expires = behaviour::has_lease(lock) && !lock.renews;
         assert_eq!(
             loses_debits("calm", lock.name, "clients=2 jobs=1 lease=10s work=15s"),

@@ -63,7 +63,7 @@ fn locks_with_different_numbers_of_runs_are_compared_per_run() {
     let command = "scenario clock-step --lock redis --lock redlock --fence off";
     let text = one_line(&run(&format!("{command} --all")).stdout);
     for (row, runs) in rows(command).iter().zip([300.0, 50.0]) {
-        let [holders, lost] = ["double_holders", "lost_debits"].map(|it| row[it].as_f64().unwrap() / runs);
+        let [holders, lost] = ["double_holders", "lost_debits"].map(|key| row[key].as_f64().unwrap() / runs);
         assert!(text.contains(&format!(" {runs} {holders:.2} {lost:.2} ")), "{text}");
     }
     assert!(text.contains("means per run"), "{text}");
@@ -73,9 +73,9 @@ fn locks_with_different_numbers_of_runs_are_compared_per_run() {
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_every_command_that_promises_a_failure_shows_one() {
     let mut commands = BTreeSet::new();
-    for scenario in builtin::all().iter().map(|it| it.scenario().unwrap()) {
+    for scenario in builtin::all().iter().map(|builtin| builtin.scenario().unwrap()) {
         for lock in fencepost::models::catalogue::LOCKS.iter() {
-            let example = scenario.explanation_of(lock).and_then(|it| it.counterexample);
+            let example = scenario.explanation_of(lock).and_then(|explanation| explanation.counterexample);
             let command = |example| {
                 command_line::counterexample(&Program::named("x"), &scenario, &[lock.name], &example)
             };
@@ -201,7 +201,7 @@ fn requirements_that_hold_name_what_they_miss() {
         let line =
             format!("scenario {flags} --library redsync --fence off --seeds 5 --require lost_debits=0");
         let ran = fencepost(&line.split(' ').collect::<Vec<_>>());
-        let notes = ["The data was still wrong", "No two holders met"].map(|it| ran.stdout.contains(it));
+        let notes = ["The data was still wrong", "No two holders met"].map(|note| ran.stdout.contains(note));
         assert_eq!((ran.code, notes), (0, expected), "{}", ran.stdout);
     }
 }

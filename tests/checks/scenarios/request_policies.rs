@@ -138,7 +138,7 @@ fn a_timeout_that_is_set_replaces_that_of_the_library() {
         let mut calm = builtin::load("calm").unwrap();
         settings.split_whitespace().for_each(|setting| calm.set(setting).unwrap());
         let config = calm.run_config(row("redisson"), 0);
-        [config.request_timeout(), config.timeout].map(|it| it.as_secs())
+        [config.request_timeout(), config.timeout].map(|timeout| timeout.as_secs())
     };
     assert_eq!(timeouts(""), [3, 1]);
     assert_eq!(timeouts("timeout=1s"), [1, 1]);
@@ -197,7 +197,9 @@ fn shedlock_on_redis_renews_a_key_that_is_not_its_own() {
         let is_extension =
             |blame: &Blame| matches!(blame, Blame::ClientBug { bug: ClientBug::ExtendedAnothersTenure, .. });
         let mut findings = runs(body, lock, "").into_iter().flat_map(|run| run.findings);
-        findings.any(|it| is_extension(&it.blame) || it.also.iter().any(|(_, blame)| is_extension(blame)))
+        findings.any(|finding| {
+            is_extension(&finding.blame) || finding.also.iter().any(|(_, blame)| is_extension(blame))
+        })
     };
     assert_eq!((extends("shedlock-redis"), extends("shedlock-redis-safe-update")), (true, false));
 }
@@ -310,7 +312,7 @@ fn lettuce_stays_with_a_silent_primary_until_tcp_gives_up() {
     };
     for deployment in ["sentinel", "cluster", "managed"] {
         let [spring, shedlock, other] = ["spring-redis", "shedlock-redis", "distributedlock-redis"]
-            .map(|it| format!("{it}@{deployment}"));
+            .map(|library| format!("{library}@{deployment}"));
         // Linux retransmits for 925 s, and a request timeout does not shorten that.
         for (lock, settings) in [(&spring, ""), (&spring, "request_timeout=2s"), (&shedlock, "")] {
             assert!((900..1_000).contains(&wait_s(lock, settings)), "{lock} {settings}");

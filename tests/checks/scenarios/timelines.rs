@@ -313,7 +313,11 @@ fn figures(case: &Case) -> Expected {
         double_holder_ms: times.double_holder_ns / MS,
         max_concurrent_holders: times.max_holders,
         double_holder_pairs: pairs,
-        windows: analysis.windows.iter().map(|it| (it.from_ns / MS, it.to_ns / MS, it.holders)).collect(),
+        windows: analysis
+            .windows
+            .iter()
+            .map(|window| (window.from_ns / MS, window.to_ns / MS, window.holders))
+            .collect(),
         service_double_grant_ms: times.double_grant_ns / MS,
         stale_belief_ms: times.stale_belief_ns / MS,
         ghost_owner_ms: times.ghost_owner_ns / MS,

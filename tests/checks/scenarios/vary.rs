@@ -18,7 +18,7 @@ const CURVE: [&str; 10] = [
 /// Returns the values of the named CSV column.
 fn column<'t>(csv: &'t str, name: &str) -> Vec<&'t str> {
     let mut lines = csv.lines();
-    let index = lines.next().unwrap().split(',').position(|it| it == name).unwrap();
+    let index = lines.next().unwrap().split(',').position(|heading| heading == name).unwrap();
     lines.map(|line| line.split(',').nth(index).unwrap()).collect()
 }
 
@@ -29,11 +29,11 @@ fn a_longer_lease_survives_more_of_the_pauses() {
     let csv = output.stdout;
     assert_eq!(column(&csv, "lease"), ["5s", "15s", "25s"]);
     assert_eq!(column(&csv, "seeds"), ["300"; 3]);
-    let lost: Vec<u64> = column(&csv, "lost_debits_seeds").iter().map(|it| it.parse().unwrap()).collect();
+    let lost: Vec<u64> = column(&csv, "lost_debits_seeds").iter().map(|cell| cell.parse().unwrap()).collect();
     // The pause is drawn from 8 to 20 s, and the holder renews three times in a lease: two thirds of it are
     // always left.
     assert!(lost[0] == 300 && (150..220).contains(&lost[1]) && lost[2] == 0, "{lost:?}");
-    let highs: Vec<f64> = column(&csv, "lost_debits_high").iter().map(|it| it.parse().unwrap()).collect();
+    let highs: Vec<f64> = column(&csv, "lost_debits_high").iter().map(|cell| cell.parse().unwrap()).collect();
     assert!(highs[2] > 0.0, "a count of zero still has an upper bound: {highs:?}");
 }
 
@@ -179,7 +179,9 @@ fn the_boundary_lies_where_theory_puts_it() {
         );
         let csv = diagram(&format!("{flags} --csv -")).stdout;
         let numbers = |name| {
-            column(&csv, name).into_iter().map(|it| it.trim_end_matches(['m', 's']).parse::<f64>().unwrap())
+            column(&csv, name)
+                .into_iter()
+                .map(|cell| cell.trim_end_matches(['m', 's']).parse::<f64>().unwrap())
         };
         assert_eq!(numbers("pause").count(), 8);
         for ((pause_ms, lease), found) in
@@ -225,7 +227,7 @@ fn the_report_has_a_cell_for_each_point() {
     assert_eq!(fencepost(&flags.split(' ').chain(file.to_str()).collect::<Vec<_>>()).code, 0);
     let page = std::fs::read_to_string(file).unwrap();
     assert_eq!(
-        ["<td class=\"fail\">", "<td class=\"warn\">", "<td>"].map(|it| page.matches(it).count()),
+        ["<td class=\"fail\">", "<td class=\"warn\">", "<td>"].map(|tag| page.matches(tag).count()),
         [2, 2, 8]
     );
     assert!(page.contains(

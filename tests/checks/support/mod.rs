@@ -32,9 +32,9 @@ impl Ran {
 /// Recognises an estimate, its hints, a heartbeat such as `calm: 5 of 60 runs` and the notice after a signal.
 fn is_progress(line: &str) -> bool {
     let words = Vec::from_iter(line.split_whitespace());
-    let is_heartbeat = words.windows(5).any(|it| {
-        let counts_runs = it[2] == "of" && it[4].starts_with("runs");
-        it[0].ends_with(':') && (counts_runs || it[2] == "%,")
+    let is_heartbeat = words.windows(5).any(|window| {
+        let counts_runs = window[2] == "of" && window[4].starts_with("runs");
+        window[0].ends_with(':') && (counts_runs || window[2] == "%,")
     });
     is_heartbeat || line.contains("; press Ctrl-C ") || line.starts_with("  to shorten it: ")
 }

@@ -15,13 +15,13 @@ fn strict(schema: &Value, root: &Value) -> Value {
     match schema {
         Value::Object(fields) => {
             let mut fields: Map<_, _> =
-                fields.iter().map(|(name, it)| (name.clone(), strict(it, root))).collect();
+                fields.iter().map(|(name, field)| (name.clone(), strict(field, root))).collect();
             if fields.contains_key("properties") || schema["type"] == "object" {
                 fields.entry("additionalProperties").or_insert(json!(false));
             }
             Value::Object(fields)
         }
-        Value::Array(items) => items.iter().map(|it| strict(it, root)).collect(),
+        Value::Array(items) => items.iter().map(|item| strict(item, root)).collect(),
         other => other.clone(),
     }
 }

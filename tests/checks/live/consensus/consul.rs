@@ -27,7 +27,7 @@ fn real_consul_leader_restart_of_a_second_costs_the_lock_for_most_of_a_minute() 
             "bind_addr": "127.0.0.1",
             "server": agent < SERVERS,
             "bootstrap_expect": if agent < SERVERS { SERVERS } else { 0 },
-            "retry_join": Vec::from_iter((0..SERVERS).map(|it| format!("127.0.0.1:{}", serf(it)))),
+            "retry_join": Vec::from_iter((0..SERVERS).map(|server| format!("127.0.0.1:{}", serf(server)))),
             "retry_interval": "1s",
             "disable_update_check": true,
             "ports": { "http": http(agent), "server": rpc(agent), "serf_lan": serf(agent), "serf_wan": -1, "dns": -1 },
@@ -49,7 +49,7 @@ fn real_consul_leader_restart_of_a_second_costs_the_lock_for_most_of_a_minute() 
     let leader = || {
         let peers =
             String::from_utf8(consul(&["operator", "raft", "list-peers"]).output().unwrap().stdout).unwrap();
-        let line = peers.lines().find(|it| it.contains("leader"))?;
+        let line = peers.lines().find(|line| line.contains("leader"))?;
         (0..SERVERS).find(|agent| line.starts_with(&format!("agent-{agent}")))
     };
     let mut agents = Vec::from_iter((0..=SERVERS).map(start));

@@ -101,7 +101,7 @@ fn start_server(sandbox: &Sandbox, port: u16) -> Process {
         stream.write_all(b"srvr")?;
         stream.read_to_string(&mut status).map(|_| status)
     };
-    assert!(eventually(60, || status().is_ok_and(|it| it.contains("Mode: standalone"))));
+    assert!(eventually(60, || status().is_ok_and(|response| response.contains("Mode: standalone"))));
     server
 }
 
@@ -115,7 +115,10 @@ fn real_zookeeper_restart_keeps_the_leader_of_a_latch_and_hands_a_mutex_on() {
         println!("{recipe}: the server was down for {down:.2?}");
         let model = simulate(lock, "lease = '30s', zookeeper_servers = 1", "all servers", down);
         assert_agrees(real, &model, Duration::from_secs(3));
-        assert!(model.iter().chain([&real]).all(|it| it.is_same_leader == keeps_leader), "{model:?}");
+        assert!(
+            model.iter().chain([&real]).all(|recovery| recovery.is_same_leader == keeps_leader),
+            "{model:?}"
+        );
     }
 }
 

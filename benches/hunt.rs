@@ -80,7 +80,8 @@ fn extend(hunt: &Hunt, report: &mut Report, trials: u64) {
 fn shows_defect(hunt: &Hunt, finding: &Finding, sibling: &str) -> bool {
     let scenario = finding.counterexample.parse("finding.toml").expect("the scenario is valid");
     let group = (finding.anomaly.as_str(), finding.cause.clone());
-    let fails = |it: &Scenario, row, seed| hunt.violations(&it.run_config(row, seed)).contains(&group);
+    let fails =
+        |candidate: &Scenario, row, seed| hunt.violations(&candidate.run_config(row, seed)).contains(&group);
     let (mut words, mut corrected) = (sibling.split(' '), scenario.clone());
     let sibling =
         Row { lock: words.next().and_then(catalogue::lock).expect("the sibling exists"), ..hunt.row() };
@@ -96,7 +97,8 @@ fn find_defect(hunts: &mut [(Hunt, Report)], sibling: &str) -> Option<String> {
     for trials in TRIALS {
         for (hunt, report) in &mut *hunts {
             extend(hunt, report, trials);
-            let Some(finding) = report.findings.iter().find(|it| shows_defect(hunt, it, sibling)) else {
+            let Some(finding) = report.findings.iter().find(|finding| shows_defect(hunt, finding, sibling))
+            else {
                 continue;
             };
             let mut until_found = hunt.start(report.budget, Shard::WHOLE);
@@ -124,16 +126,15 @@ fn hunts(name: &str) -> Vec<(Hunt, Report)> {
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let only: Vec<String> = std::env::args().skip(1).filter(|it| !it.starts_with('-')).collect();
+    let only: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
     let all = VARIANTS.iter().flat_map(|(sibling, locks)| locks.split(' ').map(move |lock| (lock, *sibling)));
     let (mut rows, mut found, mut sizes) = (Vec::new(), 0, Vec::new());
-    for (lock, sibling) in all.filter(|(lock, _)| only.is_empty() || only.iter().any(|it| it == lock)) {
+    for (lock, sibling) in all.filter(|(lock, _)| only.is_empty() || only.iter().any(|name| name == lock)) {
         let mut hunts = hunts(lock);
         let cells = find_defect(&mut hunts, sibling);
         found += usize::from(cells.is_some());
-        sizes.extend(
-            hunts.iter().flat_map(|(_, report)| &report.findings).map(|it| it.counterexample.faults.len()),
-        );
+        let findings = hunts.iter().flat_map(|(_, report)| &report.findings);
+        sizes.extend(findings.map(|finding| finding.counterexample.faults.len()));
         let row = format!("{lock},{sibling},{}", cells.as_deref().unwrap_or("false,,,,"));
         println!("{row}");
         rows.push(row);

@@ -43,7 +43,7 @@ fn main() {
     let run = saved.join("gc-pause-redis-write-ledger-0");
     assert!(fencepost().arg("report").arg(run).arg("--output").arg(&page).status().unwrap().success());
     let text = std::fs::read_to_string(&page).unwrap();
-    let shown = text.split("showing ").nth(1).and_then(|it| it.split('<').next()).unwrap_or_default();
+    let shown = text.split("showing ").nth(1).and_then(|rest| rest.split('<').next()).unwrap_or_default();
     println!("{} KiB, showing {shown}", text.len() / 1_024);
     let mut times: Vec<f64> = (0..9)
         .map(|_| {

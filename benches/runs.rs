@@ -37,7 +37,7 @@ fn run_one(scenario: &Scenario, row: Row, seed: u64) -> [f64; 2] {
 /// All rows of a scenario that a family of locks has, with so many seeds.
 fn family(scenario: &Scenario, rows: &[Row], seeds: u64) -> [f64; 2] {
     let runs = (0..seeds).flat_map(|seed| rows.iter().map(move |row| run_one(scenario, *row, seed)));
-    runs.fold([0.0; 2], |[running, checking], it| [running + it[0], checking + it[1]])
+    runs.fold([0.0; 2], |[running, checking], [run, check]| [running + run, checking + check])
 }
 
 /// `gc-pause`, for each family of locks.
@@ -188,7 +188,8 @@ fn scaling() -> Result<(), Box<dyn Error>> {
     let mut table = "lock,workload,parameter,from,to,from_ms,to_ms,ratio,limit\n".to_owned();
     let mut is_within_limits = true;
     for (lock, workload, scale) in SCALED {
-        let times = timing::medians(ROUNDS, &scale.values.map(|it| timed_run(lock, workload, scale, it)));
+        let times =
+            timing::medians(ROUNDS, &scale.values.map(|value| timed_run(lock, workload, scale, value)));
         let Scale { parameter, values: [few, many], limit, .. } = scale;
         let (short, long) = (times[0] * 1e3, times[1] * 1e3);
         let ratio = long / short;

@@ -46,7 +46,7 @@ impl Plan {
             let client = (random >> 20) as usize % clients;
             let lock = Lock { owner: Some(Name::Int(client as i64)), ..Lock::default() };
             let is_violated =
-                bad_left && done > operations * 99 / 100 && owner.is_some_and(|it| at[it] == At::Has);
+                bad_left && done > operations * 99 / 100 && owner.is_some_and(|holder| at[holder] == At::Has);
             let (kind, f, value) = match at[client] {
                 At::Rest => {
                     at[client] = At::Waits;

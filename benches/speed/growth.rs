@@ -61,7 +61,7 @@ fn worlds(threads: u32) -> f64 {
 pub fn measure() -> Result<(), Box<dyn Error>> {
     const THREADS: &[u32] = &[1, 2, 4, 8, 16];
     let processors = thread::available_parallelism()?.get();
-    let values = &THREADS[..THREADS.partition_point(|it| *it as usize <= processors)];
+    let values = &THREADS[..THREADS.partition_point(|threads| *threads as usize <= processors)];
     let unit = "thousand worlds a second";
     let threads = Growth { what: "threads", values, cost: worlds, unit, is_even: true };
     let growths: Vec<Growth> = MESSAGES.into_iter().chain([threads]).collect();

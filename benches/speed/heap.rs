@@ -6,7 +6,8 @@ use std::hint::black_box;
 
 /// `events` times, with so many on the heap.
 pub fn run(width: u64, events: u64) {
-    let mut heap: BinaryHeap<Reverse<(u64, u64, u64)>> = (0..width).map(|it| Reverse((it, it, it))).collect();
+    let mut heap: BinaryHeap<Reverse<(u64, u64, u64)>> =
+        (0..width).map(|index| Reverse((index, index, index))).collect();
     let mut random = 1_u64;
     for place in width..events {
         let Some(Reverse((time, _, event))) = heap.pop() else { return };

@@ -25,8 +25,9 @@ pub struct Growth {
 
 /// The folder of documents.
 fn docs() -> PathBuf {
-    let root =
-        Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().find(|it| it.join("ARCHITECTURE.md").exists());
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .ancestors()
+        .find(|directory| directory.join("ARCHITECTURE.md").exists());
     root.expect("a bench runs in its workspace").join("docs")
 }
 
@@ -79,7 +80,7 @@ impl Growth {
             .build_cartesian_2d(0.0..widest * 1.05, 0.0..highest)?;
         let value_at = |place: &f64| match self.is_even {
             true if place.fract() == 0.0 => {
-                self.values.get(*place as usize).map_or(String::new(), |it| short(f64::from(*it)))
+                self.values.get(*place as usize).map_or(String::new(), |value| short(f64::from(*value)))
             }
             true => String::new(),
             false => short(*place),

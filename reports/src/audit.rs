@@ -1,4 +1,4 @@
-//! The report card of a lock library's audit. [`Card`] words it once, so that the formats cannot disagree.
+//! The report card of a lock library's audit. `Card` words it once, so that the formats cannot disagree.
 
 mod conclusion;
 mod design;

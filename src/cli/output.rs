@@ -3,6 +3,7 @@
 //! A command calls [`Outputs::open`] before it runs anything, offers each of its documents, and ends with
 //! [`Outputs::finish`]. A failed write does not stop the others, and the text comes last because stdout may be closed.
 
+mod swallowed;
 mod target;
 
 use std::cell::{Cell, RefCell};
@@ -14,6 +15,7 @@ use anyhow::{Context, bail, ensure};
 use fencepost_scenarios::{Exit, escape, whole_file};
 
 use super::screen::{ClosedPipe, Screen};
+use swallowed::is_swallowed_input;
 use target::Target;
 
 /// A flag that names a destination.
@@ -111,6 +113,13 @@ impl Outputs {
         }
         let Target::File(file) = target else { return Ok(()) };
         ensure!(!self.inputs.contains(file), "{}: {REPLACES_INPUT}\nname another file", flag.with(path));
+        ensure!(
+            !is_swallowed_input(*flag, file, &self.inputs),
+            "{}: this file looks like one more input, and would be replaced\n\
+             name the file to write after {}, or remove this one first",
+            flag.with(path),
+            flag.name()
+        );
         let is_in_save_dir =
             self.save.iter().flat_map(|dir| dir.canonicalize()).any(|dir| file.starts_with(dir));
         ensure!(

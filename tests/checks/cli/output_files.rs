@@ -339,6 +339,46 @@ fn no_command_lets_an_output_replace_another_or_an_input() {
 }
 
 #[test]
+fn a_flag_without_its_file_does_not_replace_the_first_input() {
+    let dir = scratch("swallowed");
+    let history = "{\"process\":1,\"f\":\"acquire\",\"type\":\"invoke\"}\n".repeat(2);
+    let log = "2026-03-02T09:00:00Z Obtained lock\n";
+    let design = "# The lock of the nightly job.\nformat = 'fencepost.design/1'\nlock = 'redis'\n";
+    let cases = [
+        ("check --json", ["a.log", "b.log"], log),
+        ("check --json", ["app.log", "app.log.1"], log),
+        ("check --json", ["host-a", "host-b"], log),
+        ("check --json", ["a.json", "b.json"], &history),
+        ("check --report", ["a.log", "b.log"], log),
+        ("suite --junit", ["a.toml", "b.toml"], design),
+        ("review --markdown", ["a.toml", "b.toml"], design),
+    ];
+    for (command, files, content) in cases {
+        files.iter().for_each(|file| fs::write(dir.join(file), content).unwrap());
+        let ran = run_in(&dir, &format!("{command} {}", files.join(" ")));
+        assert_eq!((ran.code, &*ran.stdout), (2, ""), "{command}: {}", ran.stderr);
+        assert!(ran.stderr.contains("looks like one more input"), "{command}: {}", ran.stderr);
+        assert_eq!(fs::read_to_string(dir.join(files[0])).unwrap(), content, "{command}");
+    }
+}
+
+#[test]
+fn an_earlier_output_is_replaced_even_if_it_is_named_like_an_input() {
+    let dir = scratch("named-like-input");
+    fs::write(dir.join("holds.txt"), "owner,start,end\na,2026-03-02T09:00:00Z,2026-03-02T09:00:05Z\n")
+        .unwrap();
+    for flag in ["json", "report"] {
+        let file = dir.join(format!("{flag}.txt"));
+        fs::write(&file, "").unwrap();
+        for _ in 0..2 {
+            let ran = run_in(&dir, &format!("check --{flag} {flag}.txt holds.txt"));
+            assert_ne!(ran.code, 2, "{flag}: {}", ran.stderr);
+            assert_ne!(fs::read_to_string(&file).unwrap(), "", "{flag}");
+        }
+    }
+}
+
+#[test]
 fn an_output_can_be_in_the_new_directory_of_save() {
     let dir = scratch("beside-saved");
     let ran = run_in(&dir, "scenario calm --lock redis --seeds 1 --save new --json new/out.json");

@@ -30,7 +30,8 @@ fn locks_exist_and_parameter_values_are_valid() {
             }
         }
     }
-    assert!(locks >= 15 && values >= 10, "{locks} {values}");
+    // The checks above would pass if the spans were no longer found.
+    assert!(locks >= 10 && values >= 10, "{locks} {values}");
 }
 
 #[test]

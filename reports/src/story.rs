@@ -140,7 +140,8 @@ pub(crate) fn describe_finding(analysis: &Analysis, finding: &Finding) -> String
     let party = blame::name(finding.blame.party());
     // Without the service's records, the blame rules for two owners (2), a client's misuse (7) and a late holder (8)
     // rest on deadlines that may be estimates.
-    let is_inferred = analysis.contract.tenure == Line::Unknown && matches!(finding.rule, 2 | 7 | 8);
+    let lacks_records = analysis.contract.tenure == Line::Unknown;
+    let is_inferred = lacks_records && matches!(finding.rule, 2 | 7 | 8);
     let party = match finding.blame.party() {
         Party::Service if is_inferred => format!("{party} or a client"),
         _ if is_inferred => format!("probably {party}"),
@@ -183,7 +184,7 @@ impl Story {
         Story::build(Case::simulated(run, output), cluster.flatten().as_ref(), number)
     }
 
-    /// Narrates like [`Story::tested`], but saves a simulation: `output` and `cluster` come from [`cluster::record`].
+    /// Narrates like [`Story::tested`], but without simulating the run again: `output` and `cluster` come from [`cluster::record`].
     pub fn observed(
         run: Baseline<'_>,
         output: &RunOutput,
@@ -197,16 +198,17 @@ impl Story {
     pub(crate) fn build(case: Case<'_>, cluster: Option<&Cluster>, number: Option<usize>) -> Story {
         // An attribution says which faults a failure needs. A finding and a stall can need different ones.
         let finding = case.finding(number).map(|(_, finding)| finding);
-        let of_finding = finding.and_then(|finding| Attribution::of(&case, Some(finding)));
+        let finding_attribution = finding.and_then(|finding| Attribution::of(&case, Some(finding)));
         let is_stall_explained = finding.is_none() || case.fails_liveness();
-        let of_stall = is_stall_explained.then(|| Attribution::of(&case, None)).flatten();
-        let attribution = if finding.is_some() { of_finding.as_ref() } else { of_stall.as_ref() };
+        let stall_attribution = is_stall_explained.then(|| Attribution::of(&case, None)).flatten();
+        let attribution =
+            if finding.is_some() { finding_attribution.as_ref() } else { stall_attribution.as_ref() };
         // An empty attribution keeps the remedy from trying the same experiments again.
         let unknown = Attribution::default();
-        let stalled = case.attributed(of_stall.as_ref().unwrap_or(&unknown));
+        let stall_case = case.attributed(stall_attribution.as_ref().unwrap_or(&unknown));
         let case = case.attributed(attribution.unwrap_or(&unknown));
 
-        let (plot, analysis) = (&Plot::new(case, &stalled, cluster), case.analysis);
+        let (plot, analysis) = (&Plot::new(case, &stall_case, cluster), case.analysis);
         let narrator = Narrator::of(plot);
         let mut focus = Focus::of(plot, &narrator, number);
         // The experiments may have shown that the checker's blame was due to a harmless fault.
@@ -280,7 +282,8 @@ impl Story {
         &self.ending
     }
 
-    /// Returns the changes that fixed this seed, smallest first. Empty unless the story is [`tested`](Story::tested).
+    /// Returns the changes that fixed this seed, smallest first. Only a story from [`Story::tested`] or
+    /// [`Story::observed`] has any.
     pub fn fixes(&self) -> &[Change] {
         &self.fixes
     }

@@ -14,8 +14,8 @@
 //! };
 //! ```
 //!
-//! A diagnosis tries the entries of [`Failure::causes_of`]. The other commands find a failure in a run, under a name that
-//! was released before the catalogue, and `views` leads from that name to the entry.
+//! A diagnosis tries the entries of [`Failure::causes_of`]. The other commands find a failure in a run, and call it by a
+//! name of their own, which their JSON must keep. `views` leads from such a name to the entry.
 
 mod entries;
 pub(crate) mod question;
@@ -129,7 +129,8 @@ pub struct Failure {
     pub description: &'static str,
     /// The instruction that addresses it, in full sentences. `{item}` stands for the state that a server lost.
     pub fix: &'static str,
-    /// Whether it stops work without a grant, so that any one wait for the lock is only its consequence.
+    /// Whether it stops work although no grant is in the way, as when clients stop competing for the lock. A narrative
+    /// then names this failure, and not the holder for which a client waited.
     pub needs_no_grant: bool,
     /// Its form in a job audit, if one can find it.
     in_job: Option<JobView>,
@@ -140,7 +141,8 @@ pub struct Failure {
     evidence: &'static str,
     /// Adapts the words to a design and an incident.
     reword: fn(&Context<'_>, &mut Wording),
-    /// What it leaves behind, which decides its answer about the lock or about the two runs.
+    /// What it leaves behind. That decides how it answers a diagnosis's questions on the state of the lock, and on
+    /// whether two runs overlapped.
     traces: &'static [Trace],
     /// The answers that it usually gives.
     pub suggested_by: &'static [Answer],
@@ -152,7 +154,8 @@ pub struct Failure {
     staging: Option<Staging>,
     /// The way in which it depends on the lease.
     pub(crate) timing: Timing,
-    /// Whether the staging rests on a setting or a load that stands in for the team's, so that changing those is no fix.
+    /// Whether its simulation makes up a setting or a load to provoke it. Undoing those would end the symptom, but is
+    /// no fix that the team can apply.
     pub(crate) has_stand_in: bool,
     /// The place of `fix` in the advice on a run that has reproduced an incident.
     pub removal: Removal,
@@ -173,11 +176,11 @@ struct JobView {
 /// What a team can do about a failure itself, as opposed to its effects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Removal {
-    /// It can remove the failure, and the runs without the failure have tested that.
+    /// It can remove the failure. The control, which is the same run without the failure, has tested that.
     Controlled,
     /// It can remove the failure, and the tested changes are ways to do so.
     ByChange,
-    /// It has to live with the failure, or the tested changes say it all.
+    /// It cannot remove the failure, as with a pause, or the tested changes are all the advice that is needed.
     None,
 }
 

@@ -2,7 +2,8 @@
 //!
 //! The workers of `session` take jobs from the queue and return their outcomes, which go onto the [`Card`].
 //! An outcome can add jobs. An inconclusive experiment is retried, and one that fails a check is repeated to
-//! confirm the finding. A confirmation starts as soon as its finding is known, beside the first runs.
+//! confirm the finding. Once `session` has traced the client, a confirmation starts as soon as its finding is
+//! known, beside the first runs.
 
 use std::collections::VecDeque;
 
@@ -37,7 +38,7 @@ pub(super) enum Purpose {
 #[derive(Default)]
 pub(super) struct Queue {
     pub(super) card: Card,
-    /// Whether findings are repeated. They wait until the profile is complete.
+    /// Whether findings are repeated. They wait until tracing has measured the client's behaviour.
     pub(super) confirms: bool,
     /// The number of jobs that may start adapters at once. Interpreters would starve each other and the
     /// experiments.
@@ -62,7 +63,8 @@ impl Queue {
     }
 
     /// Returns a job for a worker, or `None` if none can start yet. A worker that `has_adapters` running can
-    /// reuse them for a first run, which then does not count towards `starts_max`.
+    /// reuse them for a first run, which then does not count towards `starts_max`. A repetition gets new
+    /// processes, so that the state of an earlier experiment cannot decide it.
     ///
     /// After its adapters are set up, the worker must call [`Queue::set_up`].
     pub(super) fn next(&mut self, has_adapters: bool) -> Option<Job> {
@@ -125,8 +127,8 @@ impl Queue {
             if tries == CONFIRMATIONS_MAX || is_under_way || self.card.confirmation(check).is_some() {
                 continue;
             }
-            // A restart that takes the lock is two faults in one, so any other experiment makes a clearer
-            // proof.
+            // A server restart that also loses the lock is two faults in one, so any other experiment makes a
+            // clearer proof.
             let mut candidates: Vec<_> = failing
                 .iter()
                 .copied()

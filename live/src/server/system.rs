@@ -22,7 +22,7 @@ pub(super) trait System: Send + Sync {
     /// Returns the URL for a client that connects to `port`.
     fn url(&self, port: u16) -> String;
 
-    /// Returns text that only this node sends when it connects to another node.
+    /// Returns text that only this node sends when it connects to another node, which identifies that link.
     fn handshake(&self, node: &Node) -> String;
 
     /// Creates a node's files before its first start. The nodes with lower indices are running.
@@ -45,7 +45,8 @@ pub(super) trait System: Send + Sync {
     /// Returns the primary or leader as the servers report it, which may be a node that is down.
     fn leader(&self, cluster: &Cluster) -> Option<usize>;
 
-    /// Returns a decoder of the protocol and a reader of the state. With a `lock`, it skips the records of others.
+    /// Returns a decoder of the protocol and a reader of the state. With a `lock`, it skips the records of other
+    /// locks.
     fn wire(&self, _: &Cluster, _lock: Option<&str>) -> Option<Box<dyn Wire>> {
         None
     }
@@ -71,7 +72,7 @@ pub(super) fn find(kind: Kind) -> Result<Box<dyn System>> {
 }
 
 /// Returns a random word that keeps other local users out of a database, whose superuser can write files. All clusters
-/// of this process share it, because it is part of their template.
+/// of this process share it, because their data directories are copies of one `template`, which contains it.
 pub(crate) fn secret() -> Result<&'static str> {
     static SECRET: OnceLock<String> = OnceLock::new();
     let random = getrandom::u64().map_err(|error| io::Error::other(error.to_string()));
@@ -94,6 +95,7 @@ pub(super) fn with_version(product: &str, banner: &str) -> String {
 
 /// Returns a command without variables such as `PGHOST` and `ETCD_DISCOVERY`, which could name the user's own servers.
 pub(super) fn isolated(program: &Path) -> Command {
+    // Older versions of etcd need the last one to start on Arm.
     let kept = ["PATH", "HOME", "LD_LIBRARY_PATH", "ETCD_UNSUPPORTED_ARCH"];
     let mut command = Command::new(program);
     command.env_clear().env("LC_ALL", "C");

@@ -34,12 +34,13 @@ use server::Server;
 
 const SERVICE: &str = "chubby";
 
-/// In the paper, a typical failover takes 4 to 6 s.
+/// The paper gives no timers, but a typical failover of 4 to 6 s. An election timeout of 8 to 12 ticks gives that.
 const RULES: Config = Config {
     tick: Duration::from_millis(500),
     heartbeat: 1,
     election: 8,
     spread: 4,
+    // A leader that hears from no majority for this many ticks steps down.
     quorum: Some(6),
     pre_vote: true,
     lease_reads: false,
@@ -91,6 +92,7 @@ const FAULT_TARGETS: FaultTargets = fault_targets(&[NodeInfo {
     has_disk: true,
 }]);
 
+/// Returns the lock-delay in effect. Chubby bounds it at one minute, so a longer setting acts as one minute.
 fn lock_delay(config: &RunConfig) -> Duration {
     if config.lock.name == NO_DELAY {
         return Duration::ZERO;

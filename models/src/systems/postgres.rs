@@ -146,6 +146,8 @@ fn is_direct(lock: &LockInfo) -> bool {
     !lock.declared_profile().has_pooler
 }
 
+/// What a report may say about each setting: the values that are `safe` against a hazard, the instruction to `apply` a
+/// value, and, after `except`, the locks on which it has no effect.
 pub(crate) const ADVICE: &[Advice] = &[
     Advice::on(&IDLE).apply(&[
         ("0s", "turn off idle_session_timeout and idle_in_transaction_session_timeout in PostgreSQL"),
@@ -263,7 +265,7 @@ impl Message for Reply {}
 struct ServerSetup {
     schema: &'static [&'static str],
     /// The number of rows generated in each table, with IDs from 1, besides those that the schema inserts.
-    numbers: u32,
+    generated_rows: u32,
     observer: OnceCell<Rc<dyn Observer>>,
     durable_ledger: Option<Rc<DurableLedger>>,
     settings: Settings,
@@ -276,7 +278,7 @@ impl ServerSetup {
     fn new(config: &RunConfig, plan: &Plan, durable_ledger: Option<Rc<DurableLedger>>) -> Self {
         ServerSetup {
             schema: SCHEMA,
-            numbers: locks(config),
+            generated_rows: locks(config),
             observer: OnceCell::new(),
             durable_ledger,
             settings: plan.settings,
@@ -297,16 +299,18 @@ pub fn add_pair(world: &mut World, schema: &'static [&'static str]) -> [NodeId; 
     let mut add = |name, first| {
         let setup = ServerSetup {
             schema,
-            numbers: 0,
+            generated_rows: 0,
             observer: OnceCell::new(),
             durable_ledger: None,
             settings: Settings::default(),
             is_lease: false,
         };
-        let (setup, of_service, first) = (Rc::new(setup), authority.clone(), Cell::new(Some(first)));
+        let (setup, node_authority, first) = (Rc::new(setup), authority.clone(), Cell::new(Some(first)));
+        // `()` is the observer that records nothing.
         setup.set_observer(Rc::new(()));
-        let node = world
-            .add_node(name, move |node| Member::serve(node, setup.clone(), of_service.clone(), first.take()));
+        let node = world.add_node(name, move |node| {
+            Member::serve(node, setup.clone(), node_authority.clone(), first.take())
+        });
         Wal::set_up(world, node, &POSTGRES);
         authority.add_server(node, &Rc::new(()));
         node
@@ -324,7 +328,7 @@ pub fn add_server(world: &mut World, name: &str, schema: &'static [&'static str]
         name,
         &Rc::new(ServerSetup {
             schema,
-            numbers: 0,
+            generated_rows: 0,
             observer: observer.into(),
             durable_ledger: None,
             settings,
@@ -343,12 +347,13 @@ fn add_node(world: &mut World, name: &str, setup: &Rc<ServerSetup>) -> NodeId {
 /// Runs the server's main process (`postmaster`).
 async fn serve(node: Node, setup: Rc<ServerSetup>) {
     FAULT_TARGETS.join(&node);
-    let database = Database::start(&node, &setup, false);
+    let (is_standby, is_replicated) = (false, false);
+    let database = Database::start(&node, &setup, is_standby);
     // The previous process may have left commits in the page cache. They must be durable before they are visible.
     if database.wal.flush().await.is_err() {
         return node.exit(Some(RESTART));
     }
-    records::expose(&node, &database, false);
+    records::expose(&node, &database, is_replicated);
     accept_clients(node, database, setup.settings).await;
 }
 
@@ -430,6 +435,7 @@ impl Service for Postgres {
 
     fn on_fault(&self, notice: &FaultEvent) {
         self.records.on_fault(notice);
+        // The endpoint is the pooler, or else the server itself. Either way, all connections end with it.
         if let FaultEvent::Exit { node } | FaultEvent::Kill { node } | FaultEvent::PowerOff { node } = *notice
             && node == self.endpoint
         {

@@ -30,6 +30,7 @@ impl<'a> Decision<'a> {
 
     /// Returns the worst signal of any lock. A failure that the advice avoids is only a warning.
     pub(crate) fn signal(&self) -> Signal {
+        // Signals are ordered from worst to best.
         let worst = self.choice.locks.iter().map(|lock| signal(lock)).min().unwrap_or_default();
         if self.advice().is_some() { worst.max(Signal::Warn) } else { worst }
     }
@@ -112,6 +113,7 @@ impl<'a> Decision<'a> {
         let with_wrong_data = locks.iter().filter(|lock| lock.has_wrong_data());
         let failures_differ = group(with_wrong_data.map(|lock| (self.outcome(lock), ()))).len() > 1;
         let clause = |(outcome, locks): (String, Vec<String>)| match (locks.len(), self.choice.locks.len()) {
+            // A choice includes the baseline only if there is no real lock.
             _ if self.choice.locks[0].is_baseline() => format!("Clients without a lock {outcome}"),
             (..=NAMED_MAX, _) => format!("{} {outcome}", enumeration(&locks)),
             (count, all) if count == all => format!("All {all} locks {outcome}"),

@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 /// The identity of an executable that could not be read. It matches no build, not even itself.
 const UNKNOWN: &str = "unknown";
 
-/// Returns `true` if the model revision describes the code of the lock or library.
+/// Returns `true` if a lock's code ships with Fencepost, so that the revision number of the models identifies it. A
+/// library, or a lock on another deployment, counts as the built-in lock that it is derived from.
 pub(super) fn is_built_in(lock: &LockInfo) -> bool {
     LOCKS.contains(catalogue::standard_lock(catalogue::base_lock(lock)))
 }

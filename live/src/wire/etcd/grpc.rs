@@ -32,6 +32,8 @@ const MESSAGE_HEADER_LENGTH: usize = 5;
 /// A connection after its preface.
 #[derive(Default)]
 pub(super) struct Connection {
+    /// Whether a frame could not be decoded. Nothing after it is decoded, because header compression depends on every
+    /// earlier frame.
     is_broken: bool,
     sent: Direction,
     received: Direction,
@@ -105,7 +107,7 @@ impl Decoder for Connection {
 
 enum Event {
     Headers(HashMap<String, String>),
-    /// A gRPC message. A compressed one is empty.
+    /// A gRPC message. Decompression is not implemented, so a compressed one is empty.
     Message(Vec<u8>),
     Reset,
 }
@@ -131,6 +133,7 @@ impl Direction {
                 break;
             }
             let payload: Vec<_> = self.frames.drain(..end).skip(FRAME_HEADER_LENGTH).collect();
+            // The first bit is reserved.
             let stream = u32::from_be_bytes([s0 & 0x7f, s1, s2, s3]);
             match kind {
                 DATA => {

@@ -38,6 +38,7 @@ impl Client {
         let settings =
             b"user\0postgres\0application_name\0fencepost\0search_path\0pg_catalog\0TimeZone\0UTC\0\
             default_transaction_isolation\0read committed\0log_min_messages\0fatal\0database\0";
+        // The startup message has no type byte, which is written as the type 0.
         client.send(0, &[&PROTOCOL_3.to_be_bytes()[..], settings, database.as_bytes(), b"\0\0"].concat())?;
         let (b'R', challenge) = client.receive()? else { return None };
         if Fields(&challenge).i32()? == CLEARTEXT_PASSWORD {
@@ -62,7 +63,8 @@ impl Client {
                     rows.push(Fields(&body).values().ok_or(Failure::Broken)?.into_iter().map(text).collect());
                 }
                 (b'E', body) => {
-                    error = Some(Failure::Refused(error_field(&body, b'C'), error_field(&body, b'M')))
+                    let (sqlstate, message) = (error_field(&body, b'C'), error_field(&body, b'M'));
+                    error = Some(Failure::Refused(sqlstate, message));
                 }
                 (b'A', body) => {
                     let mut fields = Fields(&body);
@@ -82,8 +84,9 @@ impl Client {
     }
 
     fn receive(&mut self) -> Option<(u8, Vec<u8>)> {
+        let has_type = true;
         loop {
-            if let Some(message) = take(&mut self.received, true).ok()? {
+            if let Some(message) = take(&mut self.received, has_type).ok()? {
                 return Some(message);
             }
             let mut chunk = [0; 4096];

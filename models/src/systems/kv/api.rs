@@ -1,4 +1,5 @@
-//! The wire protocol and the stored records.
+//! The requests, responses and records of `kv`, the generic store with conditional writes on which custom locks are
+//! built.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +23,7 @@ pub(crate) struct Record {
     pub(crate) version: Version,
     /// The client's value, as JSON.
     pub(crate) value: String,
-    /// `None` if a release wrote the record.
+    /// The grant that wrote the record, or `None` if a release did.
     pub(crate) owner: Option<Hold>,
     /// The log position at which the owner last changed.
     pub(crate) token: u64,
@@ -43,7 +44,8 @@ pub(crate) struct Write {
     /// `None` deletes the record.
     pub(crate) value: Option<String>,
     pub(crate) phase: Phase,
-    /// The version that the client found expired by the server's clock. Used only for the history.
+    /// The version that the client found expired by the server's clock. The server ignores it, except to
+    /// record that expiry in the history.
     pub(crate) seen_expired: Option<Version>,
 }
 

@@ -115,7 +115,7 @@ impl Database {
             database.define(&statement);
         }
         for table in &mut *database.tables.borrow_mut() {
-            for number in 1..=setup.numbers {
+            for number in 1..=setup.generated_rows {
                 let row = [Value::Int(number.into())].into_iter().chain(std::iter::repeat(Value::Null));
                 table.commit(number.into(), 1, Some(row.take(table.columns.len()).collect()), 0);
             }

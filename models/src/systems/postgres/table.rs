@@ -31,7 +31,8 @@ struct Versions {
 #[derive(Debug)]
 struct Pending {
     by: TransactionId,
-    done: Vec<(u32, Option<Row>)>,
+    /// Each level with its last write. `None` is a deletion.
+    writes: Vec<(u32, Option<Row>)>,
 }
 
 /// A conflict on a unique column.
@@ -75,19 +76,19 @@ impl Table {
     pub(super) fn read(&self, row: u64, snapshot: Snapshot) -> Option<(u64, Row)> {
         let versions = self.rows.get(&row)?;
         if let Some(pending) = versions.pending.as_ref().filter(|pending| pending.by == snapshot.own) {
-            return Some((u64::MAX, pending.done.last()?.1.clone()?));
+            return Some((u64::MAX, pending.writes.last()?.1.clone()?));
         }
         let (at, row) = versions.committed.iter().rev().find(|(at, _)| *at <= snapshot.until)?;
         Some((*at, row.clone()?))
     }
 
     /// Returns the latest committed version of a row with its commit number, or the uncommitted write of
-    /// `own` with `u64::MAX`.
+    /// `own` with `u64::MAX`. A row that has never been committed has the number 0.
     pub(super) fn newest(&self, row: u64, own: TransactionId) -> (u64, Option<Row>) {
         let Some(versions) = self.rows.get(&row) else { return (0, None) };
         match &versions.pending {
             Some(pending) if pending.by == own => {
-                (u64::MAX, pending.done.last().and_then(|(_, row)| row.clone()))
+                (u64::MAX, pending.writes.last().and_then(|(_, row)| row.clone()))
             }
             _ => versions.committed.last().cloned().unwrap_or_default(),
         }
@@ -106,10 +107,10 @@ impl Table {
             let committed = versions.committed.last().is_some_and(|(_, row)| has_it(row));
             match &versions.pending {
                 Some(pending) if pending.by == own => {
-                    pending.done.last().filter(|(_, row)| has_it(row)).map(|_| KeyConflict::Row(row))
+                    pending.writes.last().filter(|(_, row)| has_it(row)).map(|_| KeyConflict::Row(row))
                 }
                 Some(pending) => {
-                    let is_wanted = pending.done.last().is_some_and(|(_, row)| has_it(row));
+                    let is_wanted = pending.writes.last().is_some_and(|(_, row)| has_it(row));
                     (committed || is_wanted).then_some(KeyConflict::InProgress(pending.by))
                 }
                 None => committed.then_some(KeyConflict::Row(row)),
@@ -127,32 +128,33 @@ impl Table {
     pub(super) fn write(&mut self, row: u64, by: TransactionId, level: u32, new: Option<Row>) {
         self.update_index(row, new.as_ref());
         let pending = &mut self.rows.entry(row).or_default().pending;
-        let pending = pending.get_or_insert_with(|| Pending { by, done: Vec::new() });
+        let pending = pending.get_or_insert_with(|| Pending { by, writes: Vec::new() });
         assert_eq!(pending.by, by, "only the holder of the row lock may write the row");
-        pending.done.retain(|(before, _)| *before < level);
-        pending.done.push((level, new));
+        pending.writes.retain(|(before, _)| *before < level);
+        pending.writes.push((level, new));
     }
 
     /// Discards the uncommitted versions of `level` and above.
     pub(super) fn undo(&mut self, row: u64, level: u32) {
         let Some(versions) = self.rows.get_mut(&row) else { return };
         if let Some(pending) = &mut versions.pending {
-            pending.done.retain(|(before, _)| *before < level);
-            if pending.done.is_empty() {
+            pending.writes.retain(|(before, _)| *before < level);
+            if pending.writes.is_empty() {
                 versions.pending = None;
             }
         }
     }
 
-    /// Returns the last uncommitted version of a row, or `None` for a deletion.
+    /// Returns the last uncommitted version of a row, or `None` if that is a deletion or there is none.
     pub(super) fn outcome(&self, row: u64) -> Option<Row> {
-        self.rows.get(&row)?.pending.as_ref()?.done.last()?.1.clone()
+        self.rows.get(&row)?.pending.as_ref()?.writes.last()?.1.clone()
     }
 
     /// Installs a version with commit number `at`, and prunes those that no snapshot from `oldest` on can
     /// see.
     pub(super) fn commit(&mut self, row: u64, at: u64, new: Option<Row>, oldest: u64) {
         self.update_index(row, new.as_ref());
+        // A row from the WAL has not taken its number from this counter.
         self.next = self.next.max(row + 1);
         let versions = self.rows.entry(row).or_default();
         versions.pending = None;
@@ -162,11 +164,9 @@ impl Table {
     }
 
     fn update_index(&mut self, row: u64, new: Option<&Row>) {
-        let unique = self.columns.iter().enumerate().filter(|(_, column)| column.is_unique);
-        for ((column, _), new) in unique.zip(std::iter::repeat(new)) {
-            if let Some(new) = new {
-                self.index.entry((column, new[column].clone())).or_default().insert(row);
-            }
+        let Some(new) = new else { return };
+        for (column, _) in self.columns.iter().enumerate().filter(|(_, column)| column.is_unique) {
+            self.index.entry((column, new[column].clone())).or_default().insert(row);
         }
     }
 }

@@ -89,11 +89,13 @@ impl Lock for Redlock {
         self.draw_value(context);
         let t1 = self.time();
         let votes = self.broadcast(context, &self.servers, self.set_nx_px(context), self.deadline()).await;
+        // A scenario can pause the client here, before the algorithm's second reading of the clock.
         self.node.point("second-look").await;
         let t2 = self.time();
         if votes.yes >= self.quorum && self.has_time_left(context.lease, t1, t2) {
             if self.library.raises_if_one_fails && votes.yes + votes.no < self.servers.len() {
-                // The caller gets an exception instead of a lock to release, so the keys leak.
+                // The caller gets an exception instead of a lock to release, so the keys leak. Its next call
+                // counts its tries afresh.
                 self.failed_tries.set(self.failed_tries.get().map(|_| 0));
                 context.use_another_hold();
                 return Ok(None);
@@ -101,7 +103,8 @@ impl Lock for Redlock {
             let (decided_by, way) = (Decider::Client, OwnConnection);
             return Ok(Some(Grant { token: None, sent_ns: votes.sent_ns, attempts: 1, decided_by, way }));
         }
-        // A library that stops at a quorum counts errors as votes against, so one response shows a live service.
+        // A library that stops at a quorum of votes against, errors included, may not wait for a quorum of responses.
+        // For such a library, one response has to show that the service is up.
         let is_reachable = votes.responses() >= if self.library.stops_at_quorum { 1 } else { self.quorum };
         let frees_its_keys = self.count_failed_try();
         if frees_its_keys || !is_reachable {
@@ -157,6 +160,7 @@ impl Redlock {
             library,
             variation: config.variation(),
             round_limit: config.settings.duration(&NODE_TIMEOUT),
+            // A client that multiplexes its requests renews on the same connections.
             watchdog: policy
                 .multiplexing
                 .map_or_else(|| connections(Traffic::Renewals), |_| foreground.clone()),
@@ -259,6 +263,7 @@ impl Redlock {
         };
         let (mut pending, mut replies, mut yes) =
             (Vec::from_iter((0..servers.len()).map(send)), Vec::new(), 0_usize);
+        // `Variation::StopsAtMajority` stops only at a quorum of votes in favour, and a library at one of either kind.
         let accepts_no = self.library.stops_at_quorum;
         while !pending.is_empty() && yes < self.quorum && !(accepts_no && replies.len() - yes >= self.quorum)
         {

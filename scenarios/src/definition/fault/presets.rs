@@ -48,8 +48,8 @@ pub fn named(name: &str) -> Option<&'static Preset> {
 impl Preset {
     /// Returns the kind of fault.
     pub fn kind(&self) -> &'static FaultKindInfo {
-        let (_, what) = self.values().find(|(key, _)| *key == WHAT.name).expect("every preset has a kind");
-        what.as_str().and_then(kinds::named).expect("there is such a kind")
+        let (_, kind) = self.values().find(|(key, _)| *key == WHAT.name).expect("every preset has a kind");
+        kind.as_str().and_then(kinds::named).expect("there is such a kind")
     }
 
     /// Returns the keys that the preset sets, with their values.
@@ -58,7 +58,7 @@ impl Preset {
         values.filter(|(key, _)| *key != "meaning")
     }
 
-    /// Returns `true` if the preset sets a key, given in either spelling.
+    /// Returns `true` if the preset sets a key, given by its current name or an older alias.
     pub fn has(&self, key: &str) -> bool {
         self.keys.contains_key(canonical_name(key))
     }
@@ -73,6 +73,7 @@ impl Preset {
         // Each preset is a paragraph whose first two lines are its header and its `meaning`.
         let lines = SOURCE.lines().skip_while(|line| *line != format!("[{}]", self.name)).skip(2);
         let lines = lines.take_while(|line| !line.is_empty()).map(str::trim);
+        // The replacements tidy an array that had one item per line.
         lines.collect::<Vec<_>>().join(" ").replace("= [ ", "= [").replace(", ]", "]")
     }
 }

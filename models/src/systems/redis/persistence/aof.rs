@@ -73,7 +73,7 @@ pub(in crate::systems::redis) struct Aof {
     fed: Cell<u64>,
     written: Cell<u64>,
     synced: Rc<Cell<u64>>,
-    /// Enables the 7.4 bug that reports data as synced when its fsync is not yet due.
+    /// Enables the bug of Redis 7.4 in which `WAITAOF` counts data as synced whose fsync is not yet due.
     reports_sync_early: bool,
     /// The rewrite in progress, if any.
     rewrite: Rc<RefCell<Option<Task>>>,
@@ -130,6 +130,7 @@ impl Aof {
         self.fed.get()
     }
 
+    /// Returns the offset that is durable, or `None` during a rewrite, when the file on disk has older data.
     pub(super) fn synced(&self) -> Option<u64> {
         self.rewrite.borrow().is_none().then(|| self.synced.get())
     }
@@ -190,7 +191,8 @@ impl Aof {
                     self.sync_in_background();
                     self.last_fsync_ms.set(now_ms);
                 } else if has_more {
-                    // The previous fsync is still running, so this one is skipped.
+                    // The previous fsync is still running, so this one is skipped. Redis restarts its timer all
+                    // the same, but gets this far only if it had something to write.
                     self.last_fsync_ms.set(now_ms);
                 }
             }
@@ -243,6 +245,7 @@ impl Aof {
         });
     }
 
+    /// Returns the wall time of the next write or fsync, or `None` if none is due.
     pub(super) fn next_ms(&self) -> Option<i64> {
         if !self.buffer.borrow().is_empty() {
             return Some(self.node.wall_ms());

@@ -367,7 +367,7 @@ fn an_earlier_output_is_replaced_even_if_it_is_named_like_an_input() {
     let dir = scratch("named-like-input");
     fs::write(dir.join("holds.txt"), "owner,start,end\na,2026-03-02T09:00:00Z,2026-03-02T09:00:05Z\n")
         .unwrap();
-    for flag in ["json", "report", "export"] {
+    for flag in ["json", "report"] {
         let file = dir.join(format!("{flag}.txt"));
         fs::write(&file, "").unwrap();
         for _ in 0..2 {

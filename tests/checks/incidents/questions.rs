@@ -82,7 +82,8 @@ fn slow_each_reported_cause_is_among_the_three_for_some_of_its_own_answers() {
 }
 
 #[test]
-fn the_answers_lead_to_causes_that_no_simulation_shows() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_the_answers_lead_to_causes_that_no_simulation_shows() {
     for (flags, first) in [
         ("--lock redis-naive --symptom stuck --seen no-expiry,own-code", "no-expiry"),
         (
@@ -144,7 +145,8 @@ fn real_terminal_is_asked_and_may_not_know() {
 }
 
 #[test]
-fn a_cause_that_contradicts_the_team_is_not_shown() {
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_cause_that_contradicts_the_team_is_not_shown() {
     const SKIPPED: &str =
         "--lock redis-naive --symptom never-runs --recovered --stuck-for 1min --set tick_every=1min";
     let shown = |lease: &str| {

@@ -36,7 +36,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: hunt
-          image: registry.example/fencepost:0.1.2
+          image: registry.example/fencepost:0.2.0
           args: [--lock, etcd, --fence, token, --seeds, "1000000"]
           env:
             - { name: SHARDS, value: "8" }

@@ -15,7 +15,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: merge
-          image: registry.example/fencepost:0.1.2
+          image: registry.example/fencepost:0.2.0
           command: [sh, -c, exec fencepost merge shard-*.json --json hunt.json --save findings]
           workingDir: /results
           securityContext:

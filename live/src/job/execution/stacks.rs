@@ -113,7 +113,7 @@ impl Sampler {
         let (mut stacks, mut answers, mut is_alive) = (Vec::new(), Vec::new(), true);
         host.resume();
         for id in host.members().into_iter().filter(|id| is_connected(*id, port)) {
-            if java::is_java(id) && catches(id, Signal::Quit) {
+            if java::is_hotspot(id) && catches(id, Signal::Quit) {
                 let dump = dump_of(host, id, Signal::Quit, |dump| dump.contains(java::END));
                 let sources =
                     self.java_sources.get_or_insert_with(|| java::Sources::beneath(&self.source_root));

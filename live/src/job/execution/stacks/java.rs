@@ -1,4 +1,4 @@
-//! Reads the thread dump that a Java virtual machine prints on `SIGQUIT`, and finds the sources of its frames.
+//! Reads the thread dump that HotSpot prints on `SIGQUIT`, and finds the sources of its frames.
 //!
 //! ```text
 //! "main" #1 prio=5 os_prio=0 tid=0x00007f3c runnable
@@ -19,8 +19,14 @@ pub(super) const END: &str = "\nJNI global ref";
 /// The most directory entries that are searched for sources.
 const ENTRIES_MAX: usize = 200_000;
 
-pub(super) fn is_java(process: u32) -> bool {
-    fs::read_to_string(format!("/proc/{process}/maps")).is_ok_and(|maps| maps.contains("/libjvm.so"))
+/// Returns `true` if a process runs HotSpot, whose library alone exports this symbol. OpenJ9 has a `libjvm.so` too,
+/// but responds to the signal with a `javacore` file, which contains the environment and so its secrets.
+pub(super) fn is_hotspot(process: u32) -> bool {
+    const SYMBOL: &str = r"gHotSpotVMStructs\x00";
+    let maps = fs::read_to_string(format!("/proc/{process}/maps")).unwrap_or_default();
+    let library = pattern!(r"(?m) (/.*/libjvm\.so)$").captures(&maps);
+    let code = library.and_then(|found| fs::read(&found[1]).ok());
+    code.is_some_and(|code| regex::bytes::Regex::new(SYMBOL).is_ok_and(|symbol| symbol.is_match(&code)))
 }
 
 /// The source files beneath a directory, by their names. A frame has only a file's name and its package.

@@ -7,7 +7,7 @@ mod history;
 mod stored;
 
 use std::fs;
-use std::io::{self, BufWriter, Write};
+use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use fencepost_checker::{Digest, jsonl};
@@ -26,7 +26,7 @@ use crate::execution::panic;
 use crate::execution::runner::run_seed;
 use crate::file::diagnostic::ScenarioError;
 use crate::output::build::{Build, is_built_in};
-use crate::output::whole_file;
+use crate::output::whole_file::Draft;
 use crate::syntax::quantity::Span;
 
 pub use history::{HistoryMismatch, history_of, is_history_of};
@@ -147,10 +147,9 @@ impl Labels {
     }
 }
 
-/// Returns the last number of a version in this package's series, such as 2 for `0.1.2`.
-fn patch_number(version: &str) -> Option<u32> {
-    let series = concat!(env!("CARGO_PKG_VERSION_MAJOR"), ".", env!("CARGO_PKG_VERSION_MINOR"), ".");
-    version.strip_prefix(series)?.parse().ok()
+/// Returns the numbers of a version such as `0.1.2`, in the order of releases, or `None` if it has another form.
+fn release_numbers(version: &str) -> Option<Vec<u32>> {
+    version.split('.').map(|number| number.parse().ok()).collect()
 }
 
 /// An error from saving a run.
@@ -245,8 +244,8 @@ impl SavedRun {
         folder_name([&self.scenario.name, &self.lock, &self.fence, &self.workload], self.seed)
     }
 
-    /// Writes `run.json` and `history.jsonl` to a subdirectory of `parent`, and returns its path. Each file is
-    /// written atomically.
+    /// Writes `run.json` and `history.jsonl` to a subdirectory of `parent`, and returns its path. A failed or
+    /// interrupted write leaves the earlier run or none, never a part or a mixture.
     ///
     /// # Errors
     /// [`SaveError`] names the file.
@@ -270,14 +269,41 @@ impl SavedRun {
 
     fn write_as(&self, run: &RunFile, parent: &Path, output: &RunOutput) -> Result<PathBuf, SaveError> {
         let directory = parent.join(self.folder_name());
-        fs::create_dir_all(&directory).map_err(|error| SaveError { path: directory.clone(), error })?;
-        write_atomically(&directory.join("history.jsonl"), |file| {
-            jsonl::write(&output.header, &output.entries, file)
-        })?;
-        write_atomically(&directory.join("run.json"), |file| {
-            serde_json::to_writer_pretty(&mut *file, run)?;
-            file.write_all(b"\n")
-        })?;
+        let at = |path: PathBuf| move |error| SaveError { path, error };
+        let in_file = |name: &str| at(directory.join(name));
+        let write_into = |place: &Path| {
+            let (history_path, run_path) = (place.join("history.jsonl"), place.join("run.json"));
+            let history =
+                Draft::new(&history_path, |file| jsonl::write(&output.header, &output.entries, file))
+                    .map_err(in_file("history.jsonl"))?;
+            let description = Draft::new(&run_path, |file| {
+                serde_json::to_writer_pretty(&mut *file, run)?;
+                file.write_all(b"\n")
+            })
+            .map_err(in_file("run.json"))?;
+            // Without this file there is no run, so an old one never describes the new history.
+            if let Err(error) = fs::remove_file(&run_path)
+                && error.kind() != ErrorKind::NotFound
+            {
+                return Err(in_file("run.json")(error));
+            }
+            history.commit().map_err(in_file("history.jsonl"))?;
+            description.commit().map_err(in_file("run.json"))
+        };
+        if !directory.is_dir() {
+            fs::create_dir_all(parent).map_err(at(parent.to_owned()))?;
+            let draft = tempfile::Builder::new().prefix(".run.").suffix(".part").tempdir_in(parent);
+            let draft = draft.map_err(at(directory.clone()))?;
+            write_into(draft.path())?;
+            match fs::rename(draft.path(), &directory) {
+                Ok(()) => return Ok(directory),
+                // Another process has just saved the same run.
+                Err(_) if directory.is_dir() => {}
+                Err(error) => return Err(SaveError { path: directory, error }),
+            }
+        }
+        // An existing directory stays, because it may hold other files too.
+        write_into(&directory)?;
         Ok(directory)
     }
 
@@ -357,12 +383,10 @@ impl SavedRun {
         }
         let ours = env!("CARGO_PKG_VERSION");
         // This version reads every file of its predecessors, so one of those that it cannot read is damaged.
-        let is_newer_or_other_series =
-            patch_number(&header.version).is_none_or(|found| Some(found) > patch_number(ours));
+        let is_newer_or_unknown =
+            release_numbers(&header.version).is_none_or(|found| Some(found) > release_numbers(ours));
         match parsed(&path, &text) {
-            Err(_) if is_newer_or_other_series => {
-                Err(SavedError::Version { path, found: header.version, ours })
-            }
+            Err(_) if is_newer_or_unknown => Err(SavedError::Version { path, found: header.version, ours }),
             file => file,
         }
     }
@@ -441,11 +465,4 @@ fn parsed<T: DeserializeOwned>(path: &str, text: &[u8]) -> Result<T, SavedError>
             message: if is_list { "this is a list" } else { what }.to_owned(),
         }
     })
-}
-
-fn write_atomically(
-    path: &Path,
-    write: impl FnOnce(&mut BufWriter<&fs::File>) -> io::Result<()>,
-) -> Result<(), SaveError> {
-    whole_file::write(path, write).map_err(|error| SaveError { path: path.to_owned(), error })
 }

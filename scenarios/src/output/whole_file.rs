@@ -13,24 +13,43 @@ use tempfile::NamedTempFile;
 /// # Errors
 /// Returns any I/O error. The temporary file is then removed, and the existing file is kept.
 pub fn write(path: &Path, content: impl FnOnce(&mut BufWriter<&File>) -> io::Result<()>) -> io::Result<()> {
-    let old = regular_file(path)?;
-    let temporary = temporary_for(path)?;
-    let mut file = BufWriter::new(temporary.as_file());
-    content(&mut file)?;
-    file.flush()?;
-    drop(file);
-    if let Some(old) = &old {
-        keep_owner(temporary.path(), old);
-        fs::set_permissions(temporary.path(), old.permissions())?;
-    }
-    temporary.as_file().sync_all()?;
-    match temporary.persist(path) {
-        Ok(_) => Ok(()),
-        // A bind-mounted file, as in a container, cannot be replaced by renaming.
-        Err(error) if error.error.kind() == ErrorKind::ResourceBusy => {
-            fs::copy(error.file.path(), path).map(drop)
+    Draft::new(path, content)?.commit()
+}
+
+/// The complete new content of a file, which has not replaced the old one yet. Dropping it changes nothing.
+pub(crate) struct Draft<'p> {
+    path: &'p Path,
+    temporary: NamedTempFile,
+}
+
+impl<'p> Draft<'p> {
+    pub(crate) fn new(
+        path: &'p Path,
+        content: impl FnOnce(&mut BufWriter<&File>) -> io::Result<()>,
+    ) -> io::Result<Self> {
+        let old = regular_file(path)?;
+        let temporary = temporary_for(path)?;
+        let mut file = BufWriter::new(temporary.as_file());
+        content(&mut file)?;
+        file.flush()?;
+        drop(file);
+        if let Some(old) = &old {
+            keep_owner(temporary.path(), old);
+            fs::set_permissions(temporary.path(), old.permissions())?;
         }
-        Err(error) => Err(error.error),
+        temporary.as_file().sync_all()?;
+        Ok(Draft { path, temporary })
+    }
+
+    pub(crate) fn commit(self) -> io::Result<()> {
+        match self.temporary.persist(self.path) {
+            Ok(_) => Ok(()),
+            // A bind-mounted file, as in a container, cannot be replaced by renaming.
+            Err(error) if error.error.kind() == ErrorKind::ResourceBusy => {
+                fs::copy(error.file.path(), self.path).map(drop)
+            }
+            Err(error) => Err(error.error),
+        }
     }
 }
 

@@ -26,6 +26,19 @@ fn closing(ran: &Ran) -> &str {
 }
 
 #[test]
+fn an_unreadable_run_is_damaged_unless_a_later_release_saved_it() {
+    let run = saved("unreadable-versions");
+    let file = run.join("run.json");
+    let mut description: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    description["unknown"] = json!(1);
+    for (version, expected) in [("0.1.9", "this is not a run file"), ("0.100.0", "install version 0.100.0")] {
+        description["version"] = json!(version);
+        fs::write(&file, description.to_string()).unwrap();
+        refused(&["replay", run.to_str().unwrap()], &[expected]);
+    }
+}
+
+#[test]
 fn a_modified_history_reports_the_first_difference() {
     let run = saved("changed-history");
     assert!(closing(&replayed(&run)).contains("(as saved, and again on a second run)"));

@@ -167,6 +167,7 @@ fn ensure_own_file(path: &Path, shard: Shard) -> anyhow::Result<()> {
 fn resumed(hunt: &Hunt, path: &Path, budget: Budget, shard: Shard) -> anyhow::Result<Report> {
     match std::fs::read_to_string(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(hunt.start(budget, shard)),
+        Ok(text) if text.is_empty() => Ok(hunt.start(budget, shard)),
         text => Ok(hunt.resume(Report::parse(&text?)?, budget, shard)?),
     }
 }

@@ -190,7 +190,7 @@ fn publish(
         json::document(scenario, results, false, failures, exit, program).text()
     });
     outputs.try_write(Flag::Junit, screen, || junit(scenario, results, judgement, &program::shared()));
-    outputs.save(|dir| save(scenario, dir, outputs));
+    save(scenario, outputs);
     if results.runs() > 0 {
         outputs.write(Flag::Report, screen, || page(scenario, results, &program::shared()));
         let view = View { width: screen.width, colour: screen.colour, took: None, program };
@@ -210,9 +210,12 @@ fn publish(
 
 /// Fails if `--save` could overwrite an earlier run, which cannot be reproduced.
 fn ensure_no_runs(dir: &Path, scenario: &Scenario) -> anyhow::Result<()> {
-    let (flag, prefix) = (format!("--save {}", dir.display()), format!("{}-", scenario.name));
+    let flag = format!("--save {}", dir.display());
     let mut entries = dir.read_dir().context(flag.clone())?.flatten();
-    let is_used = entries.any(|entry| entry.file_name().to_string_lossy().starts_with(&prefix));
+    let is_used = entries.any(|entry| {
+        let run = entry.path().join("run.json");
+        run.is_file() && SavedRun::read(&run).is_ok_and(|run| run.scenario.name == scenario.name)
+    });
     ensure!(
         !is_used,
         "{flag}: it already has runs of {}\nremove them, or name another directory",
@@ -222,13 +225,14 @@ fn ensure_no_runs(dir: &Path, scenario: &Scenario) -> anyhow::Result<()> {
 }
 
 /// Saves every run, since none can be reproduced.
-fn save(scenario: &Scenario, dir: &Path, outputs: &Outputs) -> anyhow::Result<()> {
-    let measurement = scenario.measurement().context("nothing was measured")?;
+fn save(scenario: &Scenario, outputs: &Outputs) {
+    let (Some(dir), Some(measurement)) = (outputs.save_dir(), scenario.measurement()) else { return };
+    let mut saved = 0;
     for (row, seed, output) in &measurement.runs {
         let digest = digest(&output.header, &output.entries);
         let run = SavedRun::new(scenario, *row, &scenario.run_config(*row, *seed), digest);
-        run.write_measured(dir, output, &measurement.notes)?;
+        let written = outputs.save_run(&run, |dir| run.write_measured(dir, output, &measurement.notes));
+        saved += u64::from(written.is_some());
     }
-    outputs.note(format!("saved {} in {}", counted(measurement.runs.len() as u64, "run"), dir.display()));
-    Ok(())
+    outputs.note(format!("saved {} in {}", counted(saved, "run"), dir.display()));
 }

@@ -3,19 +3,21 @@
 //! A command calls [`Outputs::open`] before it runs anything, offers each of its documents, and ends with
 //! [`Outputs::finish`]. A failed write does not stop the others, and the text comes last because stdout may be closed.
 
-mod swallowed;
+mod ownership;
 mod target;
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::Write;
 use std::path::{self, Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
+use fencepost_scenarios::saved::{SaveError, SavedRun};
 use fencepost_scenarios::{Exit, escape, whole_file};
 
 use super::screen::{ClosedPipe, Screen};
-use swallowed::is_swallowed_input;
+use ownership::{protection, sealed};
 use target::Target;
 
 /// A flag that names a destination.
@@ -31,7 +33,7 @@ pub(super) enum Flag {
     Perfetto,
     /// An HTML page.
     Report,
-    /// A directory, which [`Outputs::save`] and [`Outputs::save_file`] fill.
+    /// A directory, which [`Outputs::save_run`] and [`Outputs::save_file`] fill.
     Save,
     Svg,
     Trace,
@@ -55,6 +57,8 @@ pub(super) struct Outputs {
     save: Option<PathBuf>,
     /// The canonical paths of the files that the command reads.
     inputs: Vec<PathBuf>,
+    /// The files that `--save` has kept, so that a hunt does not name them at every checkpoint.
+    kept: RefCell<BTreeSet<PathBuf>>,
     /// Notes and errors wait for the end of the text, which would scroll them out of sight.
     notes: RefCell<Vec<String>>,
     errors: RefCell<Vec<anyhow::Error>>,
@@ -72,7 +76,8 @@ struct Output {
 impl Outputs {
     /// Validates the flags that were given, and creates the directory of `--save`.
     ///
-    /// Fails if a destination cannot be written, or would replace another one or one of `inputs`, where `-` is stdin.
+    /// Fails if a destination cannot be written, or would replace another one, a file that is not an earlier output, or
+    /// one of `inputs`, where `-` is stdin.
     pub(super) fn open(
         flags: &[(Flag, &Option<PathBuf>)],
         inputs: impl IntoIterator<Item = impl AsRef<Path>>,
@@ -90,6 +95,7 @@ impl Outputs {
             files: Vec::new(),
             save,
             inputs: inputs.into_iter().filter_map(|input| canonical(input.as_ref()).ok()).collect(),
+            kept: RefCell::default(),
             notes: RefCell::default(),
             errors: RefCell::default(),
             has_stdout_failed: Cell::new(false),
@@ -100,10 +106,15 @@ impl Outputs {
             outputs.ensure_unused(&output)?;
             outputs.files.push(output);
         }
+        for Output { flag, path, target } in &outputs.files {
+            if let Target::File(file) = target {
+                ensure_replaceable(*flag, file).with_context(|| flag.with(path))?;
+            }
+        }
         Ok(outputs)
     }
 
-    /// Fails if an output would replace another output, an input or a file that `--save` writes.
+    /// Fails if an output would replace another output or an input.
     fn ensure_unused(&self, Output { flag, path, target }: &Output) -> anyhow::Result<()> {
         // Two documents can follow each other in a pipe or a device, but not share a file or `-`.
         let is_exclusive = matches!(target, Target::InsteadOfText | Target::File(_));
@@ -113,20 +124,6 @@ impl Outputs {
         }
         let Target::File(file) = target else { return Ok(()) };
         ensure!(!self.inputs.contains(file), "{}: {REPLACES_INPUT}\nname another file", flag.with(path));
-        ensure!(
-            !is_swallowed_input(*flag, file, &self.inputs),
-            "{}: this file looks like one more input, and would be replaced\n\
-             name the file to write after {}, or remove this one first",
-            flag.with(path),
-            flag.name()
-        );
-        let is_in_save_dir =
-            self.save.iter().flat_map(|dir| dir.canonicalize()).any(|dir| file.starts_with(dir));
-        ensure!(
-            !(is_in_save_dir && has_saved_name(file)),
-            "{}: --save writes files of such a name in that directory\nname another file",
-            flag.with(path)
-        );
         Ok(())
     }
 
@@ -171,31 +168,68 @@ impl Outputs {
         let is_page = matches!(flag, Flag::Report | Flag::Output);
         let text =
             render().map_err(Into::into).map(|text| if is_page { escape::document(&text) } else { text });
-        let written = text.and_then(|text| target.write(&text, screen));
+        let written = text.and_then(|text| match target {
+            Target::File(file) => {
+                // The file may have appeared or changed while the command ran.
+                ensure_replaceable(flag, file)?;
+                target.write(&sealed(flag, text), screen)
+            }
+            _ => target.write(&text, screen),
+        });
         if is_page && written.is_ok() {
             self.note(format!("wrote {}", path.display()));
         }
         self.record(written.with_context(|| flag.with(path)));
     }
 
-    /// Calls `fill` with the directory of `--save`, if that was given.
-    pub(super) fn save(&self, fill: impl FnOnce(&Path) -> anyhow::Result<()>) {
-        self.record(self.save_dir().map_or(Ok(()), fill));
+    /// Calls `write` with the directory of `--save`, unless a run there must be kept. Returns the run's directory if it
+    /// was saved.
+    pub(super) fn save_run(
+        &self,
+        run: &SavedRun,
+        write: impl FnOnce(&Path) -> Result<PathBuf, SaveError>,
+    ) -> Option<PathBuf> {
+        let dir = self.save_dir()?;
+        let save = || {
+            let is_kept = self.keep_if_protected(&dir.join(run.folder_name()))?;
+            Ok((!is_kept).then(|| write(dir)).transpose()?)
+        };
+        self.record(save()).flatten()
     }
 
-    /// Writes a file in the directory of `--save`, if that was given.
-    pub(super) fn save_file(&self, name: impl AsRef<Path>, text: &str) {
-        self.save(|dir| {
-            let path = dir.join(name);
+    /// Writes a file in the directory of `--save`, unless one there must be kept. Returns `true` if it was saved.
+    pub(super) fn save_file(&self, name: impl AsRef<Path>, text: &str) -> bool {
+        let Some(path) = self.save_dir().map(|dir| dir.join(name)) else { return false };
+        let save = || {
+            let content = sealed(Flag::Save, text.to_owned());
+            let is_same =
+                path.is_file() && fs::read_to_string(&path).is_ok_and(|old| old == content || old == text);
             // Saving an input again is harmless if that would not change it.
             if path.canonicalize().is_ok_and(|file| self.inputs.contains(&file)) {
-                let is_same = fs::read(&path).is_ok_and(|old| old == text.as_bytes());
                 ensure!(is_same, "{}: {REPLACES_INPUT}\nname another directory", Flag::Save.with(&path));
-                return Ok(());
+                return Ok(true);
             }
-            whole_file::write(&path, |file| file.write_all(text.as_bytes()))
-                .with_context(|| Flag::Save.with(&path))
-        });
+            if !is_same && self.keep_if_protected(&path)? {
+                return Ok(false);
+            }
+            whole_file::write(&path, |file| file.write_all(content.as_bytes()))
+                .with_context(|| Flag::Save.with(&path))?;
+            Ok(true)
+        };
+        self.record(save()) == Some(true)
+    }
+
+    /// Returns `true`, and adds a note, if `--save` must keep `path`. That is no error: saved files are meant to be
+    /// edited, and the command that saved them to be run again.
+    fn keep_if_protected(&self, path: &Path) -> anyhow::Result<bool> {
+        let found = protection(Flag::Save, path).with_context(|| Flag::Save.with(path))?;
+        if let Some(found) = found
+            && self.kept.borrow_mut().insert(path.to_owned())
+        {
+            let (path, clause) = (path.display(), found.clause(Flag::Save));
+            self.note(format!("kept {path}, which {clause}: remove it to save the new one"));
+        }
+        Ok(found.is_some())
     }
 
     /// Prints the annotations of `--github`, and appends `summary` to that of the step.
@@ -225,8 +259,11 @@ impl Outputs {
     }
 
     /// Keeps an error for [`Outputs::report`]. A reader that has closed stdout, such as `head`, is no error.
-    fn record(&self, result: anyhow::Result<()>) {
-        self.errors.borrow_mut().extend(result.err().filter(|error| !error.is::<ClosedPipe>()));
+    fn record<T>(&self, result: anyhow::Result<T>) -> Option<T> {
+        let keep = |error: anyhow::Error| {
+            self.errors.borrow_mut().extend((!error.is::<ClosedPipe>()).then_some(error));
+        };
+        result.map_err(keep).ok()
     }
 
     /// Prints the text, and returns the exit status as [`Outputs::report`] does.
@@ -257,11 +294,11 @@ pub(super) const NO_INPUTS: [&Path; 0] = [];
 
 const REPLACES_INPUT: &str = "this would replace a file that the command reads";
 
-/// Returns `true` for the names of saved scenarios and of the files of a saved run.
-fn has_saved_name(file: &Path) -> bool {
-    file.extension().is_some_and(|extension| extension == "toml")
-        || file.ends_with("run.json")
-        || file.ends_with("history.jsonl")
+/// Fails unless `file` is absent, empty or an earlier output of `flag`.
+fn ensure_replaceable(flag: Flag, file: &Path) -> anyhow::Result<()> {
+    let Some(found) = protection(flag, file)? else { return Ok(()) };
+    let (clause, flag) = (found.clause(flag), flag.name());
+    bail!("this would replace a file that {clause}\nname another file after {flag}, or remove this one first")
 }
 
 /// Creates the directory of `--save`, unless one of the output `files` is named like it or like one of its parents.

@@ -189,8 +189,9 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
 /// Writes the files of `--save` for this number of designs. The first is a design file, which its failures follow.
 fn save_designs(summary: &Summary<'_>, designs: usize, dir: &Path, outputs: &Outputs) {
     let files = summary.files();
-    for (name, text) in &files {
-        outputs.save_file(name, text);
+    let saved = files.iter().filter(|(name, text)| outputs.save_file(name, text)).count();
+    if saved < files.len() {
+        return outputs.note(format!("saved {} in {}", counted(saved as u64, "other file"), dir.display()));
     }
     let (design_file, _) = &files[0];
     let saved = dir.join(design_file);

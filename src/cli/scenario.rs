@@ -3,7 +3,7 @@
 //! The default screen is a *brief*, which needs only some of the rows and seeds. All of them are run if a flag asks
 //! for the table, a requirement or a file.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
@@ -199,7 +199,9 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
             None => page(&scenario, &results, &program::shared()),
         });
     }
-    outputs.save(|dir| save(&scenario, &selection, &results, dir, &outputs));
+    if outputs.save_dir().is_some() {
+        save(&scenario, &selection, &results, &outputs);
+    }
     let exit = outputs.finish(exit, screen, |screen| {
         let took = Some((took, options.threads_for(selection.runs())));
         let view = View { width: screen.width, colour: screen.colour, took, program: &program };
@@ -398,13 +400,7 @@ fn row_filter(arguments: &Arguments) -> RowFilter {
 }
 
 /// Saves the first failing run of each row, or its only run.
-fn save(
-    scenario: &Scenario,
-    selection: &Selection,
-    results: &Results,
-    dir: &Path,
-    outputs: &Outputs,
-) -> anyhow::Result<()> {
+fn save(scenario: &Scenario, selection: &Selection, results: &Results, outputs: &Outputs) {
     let mut is_empty = true;
     for (row, (_, planned_seeds)) in results.rows.iter().zip(&selection.rows) {
         let only = (*planned_seeds == 1 && row.seeds == 1).then_some(selection.first_seed);
@@ -412,8 +408,10 @@ fn save(
         let config = scenario.run_config(row.row, seed);
         let output = run::run_compact(&config);
         let digest = digest(&output.header, &output.entries);
-        let written = SavedRun::new(scenario, row.row, &config, digest).write(dir, &output)?;
-        outputs.note(format!("saved {}", written.display()));
+        let run = SavedRun::new(scenario, row.row, &config, digest);
+        if let Some(written) = outputs.save_run(&run, |dir| run.write(dir, &output)) {
+            outputs.note(format!("saved {}", written.display()));
+        }
         is_empty = false;
     }
     if is_empty {
@@ -421,5 +419,4 @@ fn save(
             "nothing was saved because no run has a finding: use --seed S to save a specific run".to_owned(),
         );
     }
-    Ok(())
 }

@@ -215,8 +215,8 @@ pub(super) fn run(
     outputs.write(Flag::Report, screen, || shared.page());
     if let Some(dir) = outputs.save_dir() {
         let files = report.files();
-        files.iter().for_each(|(name, text)| outputs.save_file(name, text));
-        let saved = counted(files.len() as u64, "cause");
+        let saved = files.iter().filter(|(name, text)| outputs.save_file(name, text)).count();
+        let saved = counted(saved as u64, "cause");
         outputs.note(format!("saved {saved} in {}; the first line of each file replays it", dir.display()));
     }
     Ok(outputs

@@ -1,4 +1,4 @@
-//! Output paths of every file type. Only regular files may be replaced.
+//! Output paths of every file type. Only an empty regular file or an earlier output may be replaced.
 
 #![cfg(unix)]
 use std::fs::{self, File};
@@ -10,6 +10,9 @@ use std::process::Command;
 use std::thread;
 
 use crate::support::{Ran, fencepost, names_in, program, refused, scratch};
+
+/// The least that `--json` takes for an earlier output.
+const OLD: &str = r#"{"schema": "fencepost.check/1"}"#;
 
 /// Returns the arguments of a short scenario that writes JSON to `file`.
 fn arguments(file: &str) -> Vec<&str> {
@@ -43,7 +46,7 @@ fn a_regular_file_is_replaced_atomically_and_keeps_its_permissions() {
     assert_eq!(mode(&file), mode(&usual), "like any new file");
     fs::remove_file(&usual).unwrap();
 
-    fs::write(&file, "something longer than nothing").unwrap();
+    fs::write(&file, OLD).unwrap();
     fs::set_permissions(&file, fs::Permissions::from_mode(0o640)).unwrap();
     let before = fs::metadata(&file).unwrap();
     written(&file);
@@ -59,7 +62,7 @@ fn a_link_is_followed_and_stays() {
     fs::create_dir(dir.join("there")).unwrap();
     let is_link = |name: &str| fs::symlink_metadata(dir.join(name)).unwrap().is_symlink();
 
-    fs::write(dir.join("there/old.json"), "old").unwrap();
+    fs::write(dir.join("there/old.json"), OLD).unwrap();
     symlink("there/old.json", dir.join("first")).unwrap();
     symlink(dir.join("first"), dir.join("second")).unwrap();
     written(&dir.join("second"));
@@ -241,7 +244,7 @@ fn a_file_of_a_saved_run_replaces_plain_files_only() {
 fn a_failed_write_keeps_the_old_file() {
     let dir = scratch("full");
     let file = dir.join("out.json");
-    fs::write(&file, "old").unwrap();
+    fs::write(&file, OLD).unwrap();
     let save = dir.join("saved");
     let script = format!(
         "trap '' XFSZ; ulimit -f 1; exec '{program}' {arguments} --seed 3 --save '{save}'",
@@ -254,9 +257,16 @@ fn a_failed_write_keeps_the_old_file() {
     for failed in [file.display().to_string(), "history.jsonl".to_owned()] {
         assert!(ran.stderr.contains(&format!("{failed}: File too large")), "{}", ran.stderr);
     }
-    assert_eq!(fs::read_to_string(&file).unwrap(), "old");
+    assert_eq!(fs::read_to_string(&file).unwrap(), OLD);
     assert_eq!(names_in(&dir), ["out.json", "saved"]);
-    assert_eq!(names_in(&save.join("gc-pause-redis-off-ledger-3")), [""; 0]);
+    assert_eq!(names_in(&save), [""; 0], "no part of the run is left");
+
+    let line = format!("{} --seed 3 --save saved", arguments("-").join(" ").replace(" --seeds 2", ""));
+    assert_eq!(run_in(&dir, &format!("{line} --set pause=20s")).code, 0);
+    let run = save.join("gc-pause-redis-off-ledger-3");
+    let before = contents(&run);
+    assert_eq!(Command::new("sh").args(["-c", &script]).output().unwrap().status.code(), Some(2));
+    assert_eq!(contents(&run), before);
 }
 
 #[cfg(target_os = "linux")]
@@ -307,6 +317,7 @@ fn no_command_lets_an_output_replace_another_or_an_input() {
     let dir = scratch("collisions");
     fs::write(dir.join("calm.toml"), run_in(&dir, "scenario calm --print").stdout).unwrap();
     fs::write(dir.join("pauses.txt"), "1s\n2s\n").unwrap();
+    fs::write(dir.join("notes"), "mine").unwrap();
     run_in(&dir, "hunt --lock redis --seeds 1 --json hunt.json");
     run_in(&dir, "scenario gc-pause --lock redis --fence off --workload ledger --seed 3 --save .");
     fs::rename(dir.join("gc-pause-redis-off-ledger-3"), dir.join("run")).unwrap();
@@ -322,13 +333,13 @@ fn no_command_lets_an_output_replace_another_or_an_input() {
         };
         for (index, flag) in flags.iter().enumerate().filter(|(_, flag)| **flag != "--save") {
             refuses(format!("{flag} missing/x"), "there is no directory");
+            refuses(format!("{flag} notes"), "does not recognise as its own");
             if !input.is_empty() {
                 refuses(format!("{flag} here/{input}"), "would replace a file that the command reads");
             }
             for other in &flags[index + 1..] {
                 if *other == "--save" {
                     refuses(format!("{flag} x --save x/runs"), "needs a directory there");
-                    refuses(format!("{flag} run/x.toml --save run"), "--save writes files of such a name");
                 } else {
                     refuses(format!("{flag} x {other} here/x"), "name the same file");
                     refuses(format!("{flag} - {other} -"), "name the same file");
@@ -349,6 +360,8 @@ fn a_flag_without_its_file_does_not_replace_the_first_input() {
         ("check --json", ["app.log", "app.log.1"], log),
         ("check --json", ["host-a", "host-b"], log),
         ("check --json", ["a.json", "b.json"], &history),
+        ("check --json", ["app.log.1", "app.log.2"], log),
+        ("check --export", ["web-1.jsonl", "web-2.jsonl"], &history),
         ("check --report", ["a.log", "b.log"], log),
         ("suite --junit", ["a.toml", "b.toml"], design),
         ("review --markdown", ["a.toml", "b.toml"], design),
@@ -357,25 +370,149 @@ fn a_flag_without_its_file_does_not_replace_the_first_input() {
         files.iter().for_each(|file| fs::write(dir.join(file), content).unwrap());
         let ran = run_in(&dir, &format!("{command} {}", files.join(" ")));
         assert_eq!((ran.code, &*ran.stdout), (2, ""), "{command}: {}", ran.stderr);
-        assert!(ran.stderr.contains("looks like one more input"), "{command}: {}", ran.stderr);
+        for expected in [files[0], "does not recognise as its own", "name another file after --"] {
+            assert!(ran.stderr.contains(expected), "{command}: {}", ran.stderr);
+        }
         assert_eq!(fs::read_to_string(dir.join(files[0])).unwrap(), content, "{command}");
     }
 }
 
+const HOLDS: &str = "owner,start,end\na,2026-03-02T09:00:00Z,2026-03-02T09:00:05Z\n";
+
+/// A command that ends with an output flag, its file, and a file of that format from another writer.
+const FORMATS: &[(&str, &str, &str)] = &[
+    ("check holds.csv --json", "a.json", r#"{"schema": "orders/1", "tool": "fencepost.check/1"}"#),
+    (
+        "check holds.csv --report",
+        "a.html",
+        "<!doctype html>\n<p>Notes</p>\n<footer><p>Fencepost 0.1</p></footer>",
+    ),
+    ("check holds.csv --export", "a.jsonl", "{\"process\":1,\"type\":\"invoke\",\"f\":\"acquire\"}\n"),
+    ("check holds.csv --export", "a.edn", "{:process 1, :type :invoke, :f :acquire, :value nil}\n"),
+    (
+        "hunt --lock redis --seeds 1 --junit",
+        "a.xml",
+        "<?xml version=\"1.0\"?>\n<testsuites name=\"fencepost tests\" />",
+    ),
+    (
+        "scenario calm --lock redis --seeds 1 --vary lease=5s,6s --csv",
+        "a.csv",
+        "lease,lock,fence\n5s,redis,off\n",
+    ),
+    ("replay calm --seed 0 --svg", "a.svg", "<svg class=\"picture wide\" viewBox=\"0 0 1 1\"></svg>"),
+    ("replay calm --seed 0 --trace", "a.trace", "{\"at_ns\":1,\"kind\":\"timer\"}\n"),
+    ("replay calm --seed 0 --perfetto", "a.perfetto", r#"{"displayTimeUnit":"ms","traceEvents":[]}"#),
+    ("review --lock redis --symptom two-holders --markdown", "a.md", "## Audit of our locks\n\n**Draft**\n"),
+];
+
+/// Returns the name and the text of each file in a directory.
+fn contents(dir: &Path) -> Vec<(String, String)> {
+    let read = |name: String| (name.clone(), fs::read_to_string(dir.join(name)).unwrap());
+    names_in(dir).into_iter().map(read).collect()
+}
+
+/// Asserts that a command, which ends with an output flag, refuses a file with this text.
+#[track_caller]
+fn assert_kept(dir: &Path, command: &str, name: &str, text: &str, cause: &str) {
+    fs::write(dir.join(name), text).unwrap();
+    let ran = run_in(dir, &format!("{command} {name}"));
+    assert_eq!((ran.code, &*ran.stdout), (2, ""), "{command}: {}", ran.stderr);
+    assert!(ran.stderr.contains(name) && ran.stderr.contains(cause), "{command}: {}", ran.stderr);
+    assert_eq!(fs::read_to_string(dir.join(name)).unwrap(), text, "{command}");
+}
+
+/// Asserts that a command, which ends with an output flag, replaces a file with this text. Returns the new text.
+#[track_caller]
+fn assert_replaced(dir: &Path, command: &str, name: &str, text: &str) -> String {
+    let file = dir.join(name);
+    fs::write(&file, text).unwrap();
+    let before = fs::metadata(&file).unwrap().ino();
+    let ran = run_in(dir, &format!("{command} {name}"));
+    assert_ne!(fs::metadata(&file).unwrap().ino(), before, "{command}: {}", ran.stderr);
+    fs::read_to_string(file).unwrap()
+}
+
 #[test]
-fn an_earlier_output_is_replaced_even_if_it_is_named_like_an_input() {
-    let dir = scratch("named-like-input");
-    fs::write(dir.join("holds.txt"), "owner,start,end\na,2026-03-02T09:00:00Z,2026-03-02T09:00:05Z\n")
-        .unwrap();
-    for flag in ["json", "report"] {
-        let file = dir.join(format!("{flag}.txt"));
-        fs::write(&file, "").unwrap();
-        for _ in 0..2 {
-            let ran = run_in(&dir, &format!("check --{flag} {flag}.txt holds.txt"));
-            assert_ne!(ran.code, 2, "{flag}: {}", ran.stderr);
-            assert_ne!(fs::read_to_string(&file).unwrap(), "", "{flag}");
+fn each_flag_replaces_only_an_empty_file_or_its_own_kind_of_document() {
+    let dir = scratch("kinds");
+    fs::write(dir.join("holds.csv"), HOLDS).unwrap();
+    let own =
+        Vec::from_iter(FORMATS.iter().map(|(command, name, _)| assert_replaced(&dir, command, name, "")));
+    for ((command, name, foreign), text) in FORMATS.iter().zip(&own) {
+        assert_replaced(&dir, command, name, &text.replace('\n', "\r\n"));
+        let others = FORMATS.iter().zip(&own).filter(|((other, ..), _)| other != command);
+        for other in others.map(|(_, text)| text.as_str()).chain([*foreign]) {
+            assert_kept(&dir, command, name, other, "does not recognise as its own");
+        }
+        if command.ends_with("--export") || command.ends_with("--markdown") {
+            assert_kept(&dir, command, name, &format!("{text}{foreign}"), "was edited");
         }
     }
+    let run = include_str!("../../released/dd15b93/gc-pause-redis-write-ledger-2/run.json");
+    assert_kept(&dir, "check holds.csv --json", "a.json", run, "does not recognise as its own");
+}
+
+#[test]
+fn outputs_without_a_checksum_are_recognised() {
+    let dir = scratch("unsealed");
+    fs::write(dir.join("holds.csv"), HOLDS).unwrap();
+    let export = include_str!("../../released/88e8ccf/exported.jsonl");
+    assert_replaced(&dir, "check holds.csv --export", "a.jsonl", export);
+    assert_replaced(
+        &dir,
+        "check holds.csv --json",
+        "a.json",
+        include_str!("../../released/7fe7864/hunt-1.json"),
+    );
+    let command = "review --lock redis --symptom two-holders --markdown";
+    let audit = include_str!("../../../reports/tests/checks/snapshots/checks__audit__audit_markdown.snap");
+    assert_replaced(&dir, command, "a.md", &audit[audit.find("## ").unwrap()..]);
+    assert_replaced(&dir, command, "a.md", &run_in(&dir, &format!("{command} -")).stdout);
+}
+
+#[test]
+fn a_saved_run_is_replaced_unless_it_was_edited() {
+    let dir = scratch("saved-again");
+    let save = "scenario gc-pause --lock redis --fence off --workload ledger --seed 3 --save .";
+    let run = dir.join("gc-pause-redis-off-ledger-3");
+    run_in(&dir, &format!("{save} --set pause=20s"));
+    fs::write(run.join("notes"), "mine").unwrap();
+    let other = contents(&run);
+    assert!(run_in(&dir, save).stderr.contains("saved ./gc-pause"));
+    let saved = contents(&run);
+    assert!(saved != other && saved[1] == other[1]);
+
+    let description: serde_json::Value = serde_json::from_str(&saved[2].1).unwrap();
+    let (mut shorter, mut without_digest) = (description.clone(), description);
+    shorter["faults"][0]["lasts_ns"] = 9_000_000_000_u64.into();
+    without_digest.as_object_mut().unwrap().remove("digest");
+    for (name, text) in [
+        ("run.json", shorter.to_string()),
+        ("run.json", without_digest.to_string()),
+        ("run.json", "{}".to_owned()),
+        ("history.jsonl", saved[0].1.replacen("\"token\":1", "\"token\":7", 1)),
+    ] {
+        fs::write(run.join(name), text).unwrap();
+        let (before, ran) = (contents(&run), run_in(&dir, save));
+        assert!(ran.code == 0 && ran.stderr.contains("kept ./gc-pause"), "{}", ran.stderr);
+        assert_eq!(contents(&run), before);
+        // The other file is what an interruption can leave.
+        fs::remove_file(run.join(name)).unwrap();
+        run_in(&dir, save);
+        assert_eq!(contents(&run), saved);
+    }
+}
+
+#[test]
+fn a_diagnosis_keeps_a_saved_file_that_it_did_not_write() {
+    let dir = scratch("saved-causes-kept");
+    let diagnose = "review --lock redis --symptom two-holders --save .";
+    run_in(&dir, diagnose);
+    let (name, _) = &contents(&dir)[0];
+    fs::write(dir.join(name), run_in(&dir, "scenario calm --print").stdout).unwrap();
+    let (before, ran) = (contents(&dir), run_in(&dir, diagnose));
+    assert!(ran.code == 1 && ran.stderr.contains(&format!("kept ./{name}")), "{}", ran.stderr);
+    assert_eq!(contents(&dir), before);
 }
 
 #[test]

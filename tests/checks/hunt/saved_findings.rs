@@ -65,6 +65,26 @@ fn the_findings_of_a_release_become_regression_tests() {
 }
 
 #[test]
+fn a_later_hunt_keeps_an_edited_finding_and_replaces_the_others() {
+    let dir = scratch("finding-edited");
+    let hunt = "hunt --lock redis-plain-del --defects-only --seeds 200 --save found";
+    run(&dir, hunt);
+    let files = Vec::from_iter(names_in(&dir.join("found")).iter().map(|name| dir.join("found").join(name)));
+    let read = || Vec::from_iter(files.iter().map(|file| fs::read_to_string(file).unwrap()));
+    let mut expected = read();
+    // Another finding stands for one of an earlier hunt. A release before 0.2 wrote no checksum.
+    fs::write(&files[1], &expected[0]).unwrap();
+    fs::write(&files[2], expected[2].rsplit_once("# Fencepost keeps").unwrap().0).unwrap();
+    expected[0] += "fixed = true\n";
+    fs::write(&files[0], &expected[0]).unwrap();
+
+    let again = run(&dir, hunt);
+    assert_eq!((again.code, again.stderr.matches("was edited").count()), (1, 1), "{}", again.stderr);
+    assert_eq!(read(), expected);
+    assert_eq!(run(&dir, "suite found").code, 1);
+}
+
+#[test]
 fn no_output_calls_a_reproduced_failure_a_pass() {
     let dir = scratch("finding-outputs");
     run(&dir, "hunt --lock redis --faults pause,kill --seeds 400 --save found");

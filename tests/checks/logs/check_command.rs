@@ -207,7 +207,8 @@ fn export_round_trips_between_formats() {
     assert_eq!(output.status.code(), Some(0));
     let same = |text: &str| text.replace([',', ' '], "");
     let back = fs::read_to_string(&back).unwrap();
-    assert_eq!(same(&back.replace(":lock 0, ", "")), same(&text));
+    let (operations, _) = back.rsplit_once(":fencepost-checksum").unwrap();
+    assert_eq!(same(&operations.replace(":lock 0, ", "")) + "}\n", same(&text));
 }
 
 /// A simulated history can be checked against the contract or against a model.

@@ -25,7 +25,7 @@ pub enum HistoryMismatch {
     #[error(
         "{path}:{line}:{column}: this is not the history of the run: it was changed after it was saved\n\
          in the file: {found}\nin the run:  {expected}{}\n\
-         `fencepost scenario NAME --seed S --save DIR` saves it again; a run can also be replayed without history.jsonl",
+         remove history.jsonl: the run can be replayed without it, and `fencepost scenario NAME --seed S --save DIR` saves it again",
         fault.as_ref().map(|fault| format!("\n{fault}")).unwrap_or_default(),
         path = path.display()
     )]

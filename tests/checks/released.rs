@@ -95,9 +95,11 @@ fn assert_unchanged(cases: &[&str]) {
 #[test]
 fn every_released_file_has_a_case_and_every_run_a_page() {
     for release in names_in(&released()).iter().filter(|name| *name != "CASES.tsv") {
+        // A schema is covered by the case of the job file that names it.
+        let job = fs::read_to_string(released().join(release).join("job.toml")).unwrap_or_default();
         for name in names_in(&released().join(release)) {
             let has_case = |path: &str| CASES.contains(&format!("{release}/{path}"));
-            assert!(has_case(&name), "{name}");
+            assert!(has_case(&name) || job.contains(&format!("schema = \"{name}\"")), "{name}");
             let run = released().join(release).join(&name);
             if run.join("job.toml").exists() {
                 assert!(has_case(&format!("{name}/job.toml")), "{name}");
@@ -165,7 +167,8 @@ fn shards_of_an_earlier_revision_report_their_findings_in_every_format() {
         Vec::from_iter(names_in(&dir.join("found")).iter().map(|name| read(&format!("found/{name}"))));
     let text = Vec::from_iter(ran.stdout.split_whitespace()).join(" ");
     for finding in findings {
-        assert!(saved.iter().any(|scenario| finding["counterexample"]["scenario"] == *scenario));
+        let scenario = finding["counterexample"]["scenario"].as_str().unwrap();
+        assert!(saved.iter().any(|file| file.starts_with(scenario)));
         for output in [&text, &read("all.xml"), &read("all.html")] {
             assert!(output.contains(finding["cause"].as_str().unwrap()), "{output}");
             assert!(output.contains("so a replay may differ"), "{output}");

@@ -24,6 +24,8 @@ pub(crate) fn learn_job(job: &Job, secrets: &mut Secrets) {
 /// Learns the secrets in the path, headers and body of a request.
 pub(crate) fn learn_request(request: &Trigger, secrets: &mut Secrets) {
     learn_headers(&request.headers, secrets);
+    // Without its method, the path would pass for a file's.
+    secrets.learn(&format!("{} {}", request.method, request.path));
     request_texts(&mut request.clone()).for_each(|text| secrets.learn(text));
 }
 

@@ -6,6 +6,7 @@
 mod forms;
 mod names;
 mod occurrence;
+mod path;
 mod placeholders;
 mod syntax;
 #[cfg(test)]

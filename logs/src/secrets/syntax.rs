@@ -7,13 +7,13 @@ use std::ops::Range;
 
 use super::names::{self, Context, is_word};
 use super::value::Value;
-use super::{Span, forms};
+use super::{Span, forms, path};
 use crate::pattern::pattern;
 
 pub(super) fn spans(text: &str) -> Vec<Span> {
     let names = pattern!(r"-{0,2}[A-Za-z_][A-Za-z0-9_.-]*").find_iter(text);
     let labelled = names.filter_map(|name| Label::at(text, name.range())?.secret_in(text));
-    labelled.chain(forms::spans(text)).collect()
+    labelled.chain(forms::spans(text)).chain(path::spans(text)).collect()
 }
 
 /// A name that a value may follow.

@@ -96,6 +96,59 @@ fn a_name_a_place_or_a_form_gives_a_secret_away() {
 }
 
 #[test]
+fn a_long_random_segment_of_a_url_is_masked() {
+    let tokens = [
+        "AAHdqTcvCH1vGWJxfSeofSAs0K5PALDsaw",
+        "Kq7Wm2Zr9Tx4Vb6Ny3Hs8LpD",
+        "3d89bb7572e0fb30d8128367b3b1b44f",
+        "xk3jd8wq1pnm7rt5yb9fgh2cze",
+        "Zr9_x4Vb6Ny3-Hs8Kq7Wm2Tx-uJ4nB0aQe_Lp5Dd1Gf",
+    ];
+    for template in [
+        "POST /bot123456:§/sendMessage text=hello",
+        "GET /bot123456%3A§/getMe?offset=1",
+        "https://hooks.slack.com/services/T024BE7LD/B01C2DE3F4G/§",
+        "curl -d hi 'discord.com/api/webhooks/123456789012345678/§?wait=true'",
+        r#"{"to":"http:\/\/127.0.0.1:7001\/feeds\/§.json"}"#,
+        "Max retries exceeded with url: /v3/§ (Caused by a timeout)",
+        "curl \"${CHAT_URL}/§\"",
+        "--request /cron/§: no method",
+        "Started POST \"/cron/§\" for 127.0.0.1",
+    ] {
+        for token in tokens {
+            assert_eq!(Secrets::default().redact(&template.replace('§', token)), template.replace('§', MASK));
+        }
+    }
+    for (text, expected) in [
+        ("POST /bot/v2/hook/7f3a9c1e-52b4-4d08-a6e1-0c9b7d2f4e83", "POST /bot/v2/hook/***"),
+        ("POST /hooks/Kq7Wm2Zr9…", "POST /hooks/***…"),
+    ] {
+        assert_eq!(Secrets::default().redact(text), expected);
+    }
+    let mut texts =
+        ["refused Kq7Wm2Zr9Tx4Vb6Ny3Hs8", "POST /bot-Kq7Wm2Zr9Tx4Vb6Ny3Hs8/send"].map(str::to_owned);
+    Secrets::default().redact_all(texts.iter_mut().collect());
+    assert_eq!(texts, ["refused ***", "POST /***/send"]);
+}
+
+#[test]
+fn ordinary_paths_and_those_of_files_stay_readable() {
+    for text in [
+        "POST /v1/customers/cus_NffrFeUfNV2Hib/invoices/invoice-2024-a8b1c2d3e4",
+        "PUT /orders/7f3a9c1e-52b4-4d08-a6e1-0c9b7d2f4e83/items/12345678901234567890123",
+        "GET /blog/how-to-do-distributed-locking-in-2016/k8s-e2e-us-east-1a-v2-i18n-s3",
+        "POST /rpc/getOAuth2AccessTokenV2/listPaymentMethodsByIdV2/MONTHLY_INVOICE_RUN_2024Q1",
+        "https://shop.example/exports/2024-01-15T103000Z-report.csv/Rechtsschutzversicherung",
+        "GET /wiki/%D0%91%D0%BB%D0%BE%D0%BA%D0%B8%D1%80%D0%BE%D0%B2%D0%BA%D0%B0",
+        "python3 /nix/store/xk3jd8wq1pnm7rt5yb9fgh2cze0a4s6v-job/job.py",
+        "at file:///builds/3d89bb7572e0fb30d8128367b3b1b44f/job.mjs:7",
+        "acquired /locks/3d89bb7572e0fb30d8128367b3b1b44f",
+    ] {
+        assert_eq!(Secrets::default().redact(text), text);
+    }
+}
+
+#[test]
 fn a_value_within_a_multiline_secret_is_also_masked_outside_it() {
     let text = "credentials: {\n password: 'Zq7x9Lm2'\n}\nrefused Zq7x9Lm2";
     assert_eq!(Secrets::redact_multiline(text), "credentials: {***}\nrefused ***");

@@ -32,7 +32,7 @@ fn leaky(sandbox: &Sandbox, arguments: &str) -> Command {
     fs::write(sandbox.path(".env"), "SIGNING_SECRET=planted-File7Mr\n").unwrap();
     let job = format!("PAY_API_KEY='planted-Cmd9 Xs' python3 leaky.py --token planted-Flag1Jy {arguments}");
     let mut command =
-        audit(sandbox, &job, &format!("--schema schema.sql --http PAY_URL --isolate --verbose {FORMATS}"));
+        audit(sandbox, &job, &format!("--schema schema.sql --http PAY_URL --verbose {FORMATS}"));
     command.env("MAIL_PASSWORD", "planted-Env/0+Gf");
     command
 }
@@ -87,6 +87,25 @@ fn real_jobs_that_fail_publish_no_secret_from_their_output() {
 }
 
 #[test]
+#[ignore = "needs Redis: .ci/full runs it"]
+fn real_calls_that_differ_only_in_the_token_of_their_path_are_masked_but_not_confused() {
+    let sandbox = Sandbox::new("secrets-path");
+    // Each token comes from the source, so nothing labels it. In a race, both instances use the first.
+    let script = "import os, redis, urllib.request\n\
+                  server = redis.Redis.from_url(os.environ['REDIS_URL'])\n\
+                  count = int(server.get('count') or 0)\n\
+                  token = ['planted-Kq7Wm2Zr9Tx4Vb6Ny3Hs8', 'planted-Hs8Ny3Vb6Tx4Zr9Wm2Kq7'][count % 2]\n\
+                  urllib.request.urlopen(f'{os.environ[\"CHAT_URL\"]}/bot12:{token}/send', b'hello')\n\
+                  server.incr('count')";
+    fs::write(sandbox.path("alert.py"), script).unwrap();
+    let job = "python3 alert.py https://chat.example/hooks/planted-Zr9Kq7Wm2Ny3Hs8Tx4Vb6";
+    let ran =
+        sandbox.run(audit(&sandbox, job, &format!("--http CHAT_URL --verbose {FORMATS}")), 1);
+    assert_says(&ran.stdout, &["POST /bot12:***/send", "First set TOKEN to"]);
+    outputs(&sandbox, ran, &FILES);
+}
+
+#[test]
 fn errors_mask_the_secrets_of_a_command_and_its_environment() {
     let sandbox = Sandbox::new("secrets-errors");
     let client = "API_KEY=planted-Cmd9Xs; echo \"refused $API_KEY and $MAIL_PASSWORD\" >&2; exit 3";
@@ -98,9 +117,14 @@ fn errors_mask_the_secrets_of_a_command_and_its_environment() {
             &["API_KEY=***", "refused *** and ***"],
         );
     }
-    let mut command = audit(&sandbox, "true", "");
-    command.args(["--request", "/pay?api_key=planted-Qry6Hd1"]);
-    assert_says(&outputs(&sandbox, sandbox.run(command, 2), &[])[0], &["/pay?api_key=***"]);
+    for (request, expected) in [
+        ("/pay?api_key=planted-Qry6Hd1", "/pay?api_key=***"),
+        ("/cron/planted-Kq7Wm2Zr9Tx4Vb6Ny3Hs8", "/cron/***"),
+    ] {
+        let mut command = audit(&sandbox, "true", "");
+        command.args(["--request", request]);
+        assert_says(&outputs(&sandbox, sandbox.run(command, 2), &[])[0], &[expected]);
+    }
 }
 
 #[test]

@@ -35,6 +35,8 @@ pub(super) struct Recovery {
     pub effect: &'static str,
     /// The meaning of its own placeholders, and what else it affects.
     pub legend: &'static str,
+    /// Whether it only lets the holder finish, and so is safe while that is in its job.
+    pub spares_holder: bool,
 }
 
 /// Every state in which the lock has an owner.
@@ -47,6 +49,7 @@ impl Recovery {
             command: command.into(),
             effect: "frees the lock only if it still has that owner",
             legend,
+            spares_holder: false,
         }
     }
 }
@@ -71,6 +74,11 @@ impl Inspection {
         }
     }
 }
+
+/// Removes one owner from a hash. A read-write lock also has the field `mode`, and is free exactly if that is missing, so
+/// it must go with the last owner and no earlier.
+const REMOVE_OWNER: &str = "if ARGV[1]~='mode' and redis.call('hdel',KEYS[1],ARGV[1])==1 and \
+     redis.call('hlen',KEYS[1])==redis.call('hexists',KEYS[1],'mode') then redis.call('del',KEYS[1]) end";
 
 fn redis(lock: &LockInfo) -> Inspection {
     let profile = lock.profile();
@@ -129,19 +137,21 @@ fn redis(lock: &LockInfo) -> Inspection {
             ),
             // Redisson's waiters sleep for the remaining time, unless a release notifies them.
             _ => Recovery::new(
-                format!("{client} HDEL KEY 'OWNER'"),
-                "OWNER is its first line. A client that is already waiting may need a restart.",
+                format!("{client} EVAL \"{REMOVE_OWNER}\" 1 KEY 'OWNER'"),
+                "OWNER is a field of the form UUID:thread, with any suffix. A read-write lock can have several, and is \
+                 free once all are gone. A client that is already waiting may need a restart.",
             ),
         }],
         is_measured: !is_managed,
     }
 }
 
-/// The oldest key owns the lock. `get` prints its lease in decimal, but `lease` reads hexadecimal.
+/// The oldest key owns the lock. Without `--order`, the server applies the limit before it sorts. `get` prints the key's
+/// lease in decimal, but `lease` reads hexadecimal.
 fn etcd() -> Inspection {
     Inspection {
         commands: vec![
-            "etcdctl get --prefix NAME/ --sort-by=CREATE --limit=1 -w fields | grep -E 'Key|Create|Lease'"
+            "etcdctl get --prefix NAME/ --sort-by=CREATE --order=ASCEND --limit=1 -w fields | grep -E 'Key|Create|Lease'"
                 .to_owned(),
             "etcdctl lease timetolive $(printf %x LEASE)".to_owned(),
         ],
@@ -193,14 +203,13 @@ fn consul() -> Inspection {
             (&[Expiring, Renewed], "the session has a TTL"),
             (&[Permanent], "the session's TTL is empty"),
         ],
-        // A release through the key would overwrite its value, and the flags by which a client recognises a lock.
-        recoveries: vec![Recovery {
-            effect: "ends only that holder's session",
-            ..Recovery::new(
-                "curl -s -X PUT ADDRESS/v1/session/destroy/SESSION",
-                "All locks of that session end. The next grant waits for the lock-delay, 15 s by default.",
-            )
-        }],
+        // Destroying the session would end its other locks, and with `Behavior=delete` also delete their keys. A release
+        // overwrites the value, and the flags by which a client recognises a lock, so it must repeat both.
+        recoveries: vec![Recovery::new(
+            "entry=$(consul kv get -detailed -base64 KEY) && set -- $(echo \"$entry\" | awk '/^(Flags|Value)/ {print $2}') && \
+             consul kv put -release -session=SESSION -flags=\"$1\" -base64 KEY \"$2\"",
+            "The key keeps its value. No lock-delay follows.",
+        )],
         is_measured: true,
     }
 }
@@ -276,7 +285,9 @@ mod tests {
             for state in usual {
                 let count = readings.iter().filter(|(states, _)| states.contains(state)).count();
                 assert_eq!(count, 1, "{}: {state:?}", lock.name);
-                let can_free = recoveries.iter().any(|recovery| recovery.states.contains(state));
+                let can_free = recoveries
+                    .iter()
+                    .any(|recovery| !recovery.spares_holder && recovery.states.contains(state));
                 assert_eq!(can_free, *state != Free, "{}: {state:?}", lock.name);
             }
         }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::IncidentReport;
 use super::cause::CauseText;
-use super::observation::{Observation, PRECONDITION};
+use super::observation::{BLOCKED_HOLDER, Observation, PRECONDITION};
 
 impl IncidentReport<'_> {
     /// Renders the report as JSON.
@@ -76,9 +76,10 @@ impl IncidentReport<'_> {
         let inspection = observation.inspection.as_ref();
         let recoveries = inspection.iter().flat_map(|inspection| &inspection.recoveries).map(|recovery| {
             let answers: Value = recovery.states.iter().map(|state| Answer::Lock(*state).name()).collect();
+            let conditions = [BLOCKED_HOLDER, PRECONDITION];
             json!({
                 "answers": answers,
-                "precondition": PRECONDITION,
+                "precondition": if recovery.spares_holder { BLOCKED_HOLDER.to_owned() } else { conditions.join(" ") },
                 "command": recovery.command,
                 "effect": recovery.effect,
                 "legend": recovery.legend,

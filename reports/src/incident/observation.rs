@@ -18,6 +18,10 @@ pub(super) const PRECONDITION: &str = "Check in its log or a thread dump that th
      process, check them all. One that is only slow or cut off would go on beside the next holder, so stop it first. Do not \
      remove a record that is not your lock's.";
 
+/// The remedy that comes before any advice to stop a holder, which would lose its work and could hang again.
+pub(super) const BLOCKED_HOLDER: &str = "If the holder waits for a thread, connection, row or snapshot that one of the lock's waiters has, \
+     cancel that waiter, and let the holder finish.";
+
 /// A diagnosis, and the commands for its store.
 pub(super) struct Observation<'a> {
     diagnosis: &'a Diagnosis,
@@ -106,24 +110,32 @@ impl<'a> Observation<'a> {
             _ if is_presumed_held => None,
             _ => return None,
         };
-        if self.replies.to(Question::Owner) == Some(Answer::OwnerBusy) {
-            let warning = "Do not free it: its holder is still in the job, and would go on beside the next one. Let the job \
-                           finish, or stop its process if it hangs.";
-            return Some(Block::Section(Section::new(TITLE, vec![Block::text(warning)])));
+        let is_busy = self.replies.to(Question::Owner) == Some(Answer::OwnerBusy);
+        let mut blocks = vec![Block::text(BLOCKED_HOLDER)];
+        if is_busy {
+            blocks.push(Block::text(
+                "Do not free it: its holder is still in the job, and would go on beside the next one. Stop its process only \
+                 if it hangs for another reason.",
+            ));
+        } else {
+            // The answer shows a renewal only if the store's commands distinguish that state from all others.
+            let is_renewed =
+                self.alike.contains(&&[LockState::Renewed][..]) && state == Some(LockState::Renewed);
+            let renewal = "Something still renews this lock. If its job has ended, or hangs for another reason, stop that \
+                           process, and the lock expires by itself.";
+            blocks.extend(is_renewed.then(|| Block::text(renewal)));
+            blocks.push(Block::text(PRECONDITION));
+            let is_kept = self.diagnosis.design.row().lock.is_scheduler()
+                || self.diagnosis.design.sets("lock_at_least");
+            let warning = "If the lock is kept after the job on purpose (lockAtLeastFor), freeing it can repeat the job.";
+            blocks.extend(is_kept.then(|| Block::text(warning)));
         }
-        // The answer shows a renewal only if the store's commands distinguish that state from all others.
-        let is_renewed = self.alike.contains(&&[LockState::Renewed][..]) && state == Some(LockState::Renewed);
-        let renewal = "Something still renews this lock. If its job has ended or hangs, stop that process, and the lock expires \
-                       by itself.";
-        let mut blocks = Vec::from_iter(is_renewed.then(|| Block::text(renewal)));
-        blocks.push(Block::text(PRECONDITION));
-        let is_kept =
-            self.diagnosis.design.row().lock.is_scheduler() || self.diagnosis.design.sets("lock_at_least");
-        let warning =
-            "If the lock is kept after the job on purpose (lockAtLeastFor), freeing it can repeat the job.";
-        blocks.extend(is_kept.then(|| Block::text(warning)));
-        if let Some(inspection) = &self.inspection {
-            let fits = |recovery: &&Recovery| state.is_none_or(|state| recovery.states.contains(&state));
+        let fits = |recovery: &&Recovery| {
+            (recovery.spares_holder || !is_busy) && state.is_none_or(|state| recovery.states.contains(&state))
+        };
+        if let Some(inspection) = &self.inspection
+            && (!is_busy || inspection.recoveries.iter().any(|recovery| fits(&recovery)))
+        {
             blocks.extend([Block::text("This shows the holder:"), shell(&inspection.commands)]);
             let mut legends = vec![inspection.legend.as_str()];
             for Recovery { command, effect, legend, .. } in inspection.recoveries.iter().filter(fits) {

@@ -106,14 +106,17 @@ impl Observation {
         checks.second.concat()
     }
 
-    /// Asserts that the first command for an `answer` spares the lock of another holder, and frees that of its own.
+    /// Returns the first command for an `answer` that frees the lock, and does not only cancel its waiters.
+    fn recovery(&self, answer: &str) -> &Recovery {
+        let frees = |recovery: &&Recovery| !recovery.command.contains("pg_cancel_backend");
+        let mut recoveries = self.recoveries.iter().filter(frees);
+        recoveries.find(|recovery| recovery.answers.iter().any(|name| name == answer)).unwrap()
+    }
+
+    /// Asserts that the command for an `answer` spares the lock of another holder, and frees that of its own.
     #[track_caller]
     fn assert_frees(&self, store: &impl Store, answer: &str) {
-        let recovery = self
-            .recoveries
-            .iter()
-            .find(|recovery| recovery.answers.iter().any(|name| name == answer))
-            .unwrap();
+        let recovery = self.recovery(answer);
         let (contents, outputs) = (store.contents(), store.check(&self.commands));
         let is_free = || {
             let outputs = store.check(&self.commands);

@@ -114,12 +114,14 @@ fn a_script_gets_the_next_question_and_at_last_three_causes() {
     for part in ["Question 1 of at most 4", "--seen resets", "--unknown lock", "PTTL KEY"] {
         assert!(opening.contains(part) && opening.lines().count() <= 24, "{opening}");
     }
-    assert!(
-        !opening.contains("HDEL") && review(&format!("{STUCK} --seen resets")).stdout.contains("HDEL KEY")
-    );
+    assert!(!opening.contains("EVAL") && review(&format!("{STUCK} --seen resets")).stdout.contains("EVAL"));
 
     let busy = review(&format!("{STUCK} --seen resets,owner-busy")).stdout;
-    assert!(busy.contains("Do not free it") && !busy.contains("HDEL"), "{busy}");
+    assert!(busy.contains("Do not free it") && !busy.contains("EVAL"), "{busy}");
+    assert!(busy.contains("cancel that waiter"), "{busy}");
+    let busy = review("--lock postgres-advisory --symptom stuck --seen no-expiry,owner-busy").stdout;
+    assert!(busy.contains("pg_cancel_backend") && busy.contains("pg_try_advisory_lock"), "{busy}");
+    assert!(!busy.contains("pg_terminate_backend"), "{busy}");
 
     let ran = review(&format!("{STUCK} --seen free --seen no-errors --unknown trigger,ending"));
     assert_eq!((ran.code, ran.stdout.matches("Confirm  ").count()), (3, 3), "{}", ran.stdout);

@@ -28,31 +28,35 @@ pub(super) const POSTGRES: Dialect = Dialect {
               JOIN pg_stat_activity USING (pid) WHERE relation = 'TABLE'::regclass AND mode ~ '^Row'",
     access: "Connect as the application's user, or a superuser.",
     termination: (
-        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE pid = PID AND xact_start = 'START' \
-         AND pid IN (SELECT unnest(pg_blocking_pids(pid)) FROM pg_stat_activity)",
-        "PID and START are of the session to which a waiter's pg_blocking_pids lead. If no client waits for the lock's row, \
-         start one first.",
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE pid = 'PID' AND xact_start = 'START' \
+         AND pg_blocking_pids(pid) = '{}' AND pid IN (SELECT unnest(pg_blocking_pids(pid)) FROM pg_stat_activity)",
+        "PID and START are of the session to which a waiter's pg_blocking_pids lead, and which has none itself. If no client \
+         waits for the lock's row, start one first.",
     ),
     named_lock: advisory_lock,
 };
 
-/// `data_locks` would name the row, but reading it can stall a busy server before MySQL 8.0.40.
+/// `data_locks` would name the row, but reading it can stall a busy server before MySQL 8.0.40. `metadata_locks` names the
+/// table, but is empty unless its instrument is on, as by default it is not in MariaDB. A transaction that is missing
+/// there is therefore listed whatever it locks.
 pub(super) const MYSQL: Dialect = Dialect {
     client: "mysql -e",
     utc_now: "utc_timestamp(3)",
-    writers: "USE performance_schema; SELECT processlist_id, processlist_host, processlist_command \
-              FROM metadata_locks JOIN threads ON thread_id = owner_thread_id \
-              WHERE object_name = 'TABLE' AND lock_type = 'SHARED_WRITE'",
-    access: "performance_schema must be on, and readable for you.",
+    writers: "USE performance_schema; SELECT DISTINCT id, host, trx_state, trx_started \
+              FROM information_schema.innodb_trx JOIN information_schema.processlist ON id = trx_mysql_thread_id \
+              LEFT JOIN (metadata_locks JOIN threads ON thread_id = owner_thread_id) ON processlist_id = id \
+              WHERE trx_lock_structs > 0 AND (object_name = 'TABLE' AND lock_type = 'SHARED_WRITE' OR lock_type IS NULL)",
+    access: "You need the PROCESS privilege, and to read performance_schema. If that records no metadata locks, as on \
+             MariaDB by default, the list covers all tables.",
     termination: (
         "KILL ID",
-        "While a client waits for the lock's row, SELECT * FROM sys.innodb_lock_waits shows ID as its blocking_pid. That query \
-         can stall a busy server before MySQL 8.0.40. Run it just before, because a pool reuses a session.",
+        "While a client waits for the lock's row, SELECT * FROM sys.innodb_lock_waits shows ID as a blocking_pid that is no \
+         waiting_pid. That query can stall a busy server before MySQL 8.0.40. Run it just before, because a pool reuses a session.",
     ),
     named_lock: user_lock,
 };
 
-const ENDS_SESSION: &str = "ends that session, rolls back its transaction and frees its locks. Behind a pooler, the transaction can be \
+const ENDS_SESSION: &str = "ends the holder's session, rolls back its transaction and frees its locks. Behind a pooler, the transaction can be \
      another client's";
 
 impl Dialect {
@@ -175,22 +179,55 @@ fn lease_row(lock: &LockInfo, dialect: &Dialect) -> Inspection {
 }
 
 /// Each database has its own keys, and a pair of 32-bit keys is stored like the halves of a 64-bit one.
+///
+/// A holder may work on a second connection, which a waiter can block: `CREATE INDEX CONCURRENTLY` waits for the snapshot
+/// of every `pg_advisory_lock` call. The server sees no deadlock, and the lock's own session looks idle.
 fn advisory_lock() -> Inspection {
     let holders = "FROM pg_locks JOIN pg_stat_activity USING (pid) WHERE locktype = 'advisory' AND granted \
                    AND datname = current_database() AND (classid::bigint << 32 | objid::bigint, objsubid) = (KEY, 1)";
-    let termination = format!("SELECT pg_terminate_backend(pid) {holders} AND pid = PID");
+    // Without its quotes, a PID that the user forgot to replace would name the column, and match every session.
+    let waiters = "WITH waiters AS (SELECT pid FROM pg_stat_activity WHERE wait_event = 'advisory' \
+                   AND 'PID' = ANY(pg_blocking_pids(pid)))";
+    let blocked = "FROM pg_stat_activity WHERE pg_blocking_pids(pid) && ARRAY(SELECT pid FROM waiters) \
+                   AND pid NOT IN (SELECT pid FROM waiters) \
+                   AND client_addr IS NOT DISTINCT FROM (SELECT client_addr FROM pg_stat_activity WHERE pid = 'PID')";
+    // The blocked request would wait for each of the others in turn.
+    let cancellation =
+        format!("{waiters} SELECT pg_cancel_backend(pid) FROM waiters WHERE EXISTS (SELECT {blocked})");
+    let termination = format!(
+        "{waiters} SELECT pg_terminate_backend(pid) {holders} AND pid = 'PID' AND NOT EXISTS (SELECT {blocked})"
+    );
     Inspection {
-        commands: vec![POSTGRES.command(&format!("SELECT pid, client_addr, state, state_change {holders}"))],
+        commands: vec![
+            POSTGRES.command(&format!("SELECT pid, client_addr, state, state_change {holders}")),
+            POSTGRES.command(&format!("{waiters} SELECT pid, query {blocked}")),
+        ],
         legend: format!(
-            "KEY is the lock's number. For a pair of numbers, end the query with (classid::int, objid::int, objsubid) = \
-             (FIRST, SECOND, 2). {} Name the application's database.",
+            "KEY is the lock's number. For a pair of numbers, compare (classid::int, objid::int, objsubid) = \
+             (FIRST, SECOND, 2). PID is the owner's pid, from the first command. The second lists the requests from the \
+             owner's host that a waiter blocks. If it lists one, the owner may be in its job although its session is idle. \
+             {} Name the application's database.",
             POSTGRES.access
         ),
-        readings: vec![(&[Free], "it prints no row"), (&[Permanent], "it prints a session")],
-        recoveries: vec![Recovery {
-            effect: ENDS_SESSION,
-            ..Recovery::new(POSTGRES.command(&termination), "PID is the owner's pid.")
-        }],
+        readings: vec![(&[Free], "the first prints no row"), (&[Permanent], "the first prints a session")],
+        recoveries: vec![
+            Recovery {
+                effect: "cancels the waiters' calls only if one blocks a request from the owner's host, which then goes on",
+                spares_holder: true,
+                ..Recovery::new(
+                    POSTGRES.command(&cancellation),
+                    "To keep a waiter from blocking the owner again, poll with pg_try_advisory_lock or \
+                     pg_try_advisory_xact_lock, and keep no transaction open between the attempts.",
+                )
+            },
+            Recovery {
+                effect: ENDS_SESSION,
+                ..Recovery::new(
+                    POSTGRES.command(&termination),
+                    "No session is ended while a waiter blocks a request from its host.",
+                )
+            },
+        ],
         is_measured: true,
     }
 }

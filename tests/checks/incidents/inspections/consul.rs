@@ -12,8 +12,8 @@ struct Consul {
 }
 
 impl Consul {
-    fn start() -> Consul {
-        let (mut host, [http, server, serf]) = (Host::new("consul"), free_ports());
+    fn start(name: &str) -> Consul {
+        let (mut host, [http, server, serf]) = (Host::new(name), free_ports());
         let line = format!(
             "exec consul agent -dev -bind 127.0.0.1 -http-port {http} -server-port {server} -serf-lan-port {serf} \
              -serf-wan-port -1 -dns-port -1 -grpc-port -1 -hcl disable_update_check=true"
@@ -67,7 +67,7 @@ impl Store for Consul {
 #[test]
 #[ignore = "needs Consul: .ci/full runs it"]
 fn real_consul_shows_each_cause_and_refuses_a_short_ttl() {
-    let (consul, observation) = (Consul::start(), Observation::of("--library consul-api"));
+    let (consul, observation) = (Consul::start("consul"), Observation::of("--library consul-api"));
     observation.assert_finds(&consul, "stops-competing", "free");
 
     let create =
@@ -85,4 +85,30 @@ fn real_consul_shows_each_cause_and_refuses_a_short_ttl() {
     // Consul does not show renewals, so one answer stands for both states.
     observation.assert_finds(&consul, "hang", "falls");
     observation.assert_frees(&consul, "falls");
+}
+
+#[test]
+#[ignore = "needs Consul: .ci/full runs it"]
+fn real_consul_frees_one_lock_of_three_clients_and_keeps_all_values() {
+    let (consul, observation) = (Consul::start("consul-three"), Observation::of("--library consul-api"));
+    let create = r#"curl -s -X PUT ADDRESS/v1/session/create -d '{"Behavior":"delete"}'"#;
+    let [owner, next, last] = [(); 3].map(|()| consul.run(create, "").split('"').nth(3).unwrap().to_owned());
+    let acquire = |key: &str, session: &str| {
+        let url = format!("'ADDRESS/v1/kv/{key}?acquire=SESSION&flags=3304740253564472344'");
+        consul
+            .run(&format!(r"printf '@a  b\nValue c\n' | curl -s -X PUT --data-binary @- {url}"), session)
+            .contains("true")
+    };
+    assert!(acquire(KEY, &owner) && acquire("other", &owner) && !acquire(KEY, &next) && !acquire(KEY, &last));
+    let data = || consul.run("consul kv export; consul kv get -detailed other", "");
+    let before = data();
+    let command = &observation.recovery("no-expiry").command;
+    consul.run(command, &next);
+    assert_eq!(session_of(&consul.contents()), Some(&*owner));
+    observation.assert_frees(&consul, "no-expiry");
+    assert_eq!(data(), before);
+
+    assert!(acquire(KEY, &next));
+    consul.run(command, &owner);
+    assert!(!acquire(KEY, &last));
 }

@@ -21,8 +21,8 @@ pub(super) fn serve(host: &mut Host, ports: [u16; 2]) -> String {
 }
 
 impl Etcd {
-    fn start() -> Etcd {
-        let mut host = Host::new("etcd");
+    fn start(name: &str) -> Etcd {
+        let mut host = Host::new(name);
         let url = serve(&mut host, free_ports());
         Etcd { host, client: format!("etcdctl --endpoints={url} --command-timeout=60s") }
     }
@@ -89,7 +89,7 @@ fn lease_of(fields: &str) -> Option<i64> {
 #[test]
 #[ignore = "needs etcd: .ci/full runs it"]
 fn real_etcd_shows_each_cause() {
-    let (etcd, observation) = (Etcd::start(), Observation::of("--library etcd-concurrency"));
+    let (etcd, observation) = (Etcd::start("etcd"), Observation::of("--library etcd-concurrency"));
     observation.assert_finds(&etcd, "stops-competing", "free");
 
     etcd.run("put job/settings 1");
@@ -104,4 +104,27 @@ fn real_etcd_shows_each_cause() {
     let _holder = etcd.holder(60);
     observation.assert_finds(&etcd, "hang", "resets");
     observation.assert_frees(&etcd, "resets");
+}
+
+#[test]
+#[ignore = "needs etcd: .ci/full runs it"]
+fn real_etcd_frees_the_owner_among_three_sessions_that_are_older_than_the_lock() {
+    let (etcd, observation) = (Etcd::start("etcd-three"), Observation::of("--library etcd-concurrency"));
+    let mut leases = [(); 3].map(|()| etcd.run("lease grant 600").split(' ').nth(1).unwrap().to_owned());
+    // The owner's key has the last name.
+    leases.sort();
+    leases.reverse();
+    for lease in &leases {
+        etcd.run(&format!("put --lease={lease} job/{lease} ''"));
+    }
+    for (index, owner) in leases.iter().enumerate() {
+        let outputs = etcd.check(&observation.commands);
+        assert!(outputs[0].contains(owner), "{owner}: {outputs:?}");
+        etcd.free(&observation.recovery("falls").command, &outputs, true);
+        let keys = etcd.run("get --prefix job/ --keys-only");
+        assert_eq!(
+            Vec::from_iter(leases.iter().filter(|lease| keys.contains(*lease))),
+            Vec::from_iter(&leases[index + 1..])
+        );
+    }
 }

@@ -159,6 +159,26 @@ fn real_redis_hash_shows_each_cause() {
 
 #[test]
 #[ignore = "needs Redis and redis-py: .ci/full runs it"]
+fn real_redis_read_write_lock_is_free_only_without_its_last_owner() {
+    let (redis, observation) = (Redis::start("redis-read-write"), Observation::of("--library redisson"));
+    let run = |command: &str| redis.host.run(&format!("redis-cli -p {} {command}", redis.port));
+    let remove = |field: &str| redis.free(&observation.recovery("falls").command, &[field.to_owned()], true);
+    // Redisson's scripts write these fields, and admit a writer if there is no `mode`.
+    for (mode, owners) in [("read", &["a:1", "b:1", "c:1"][..]), ("write", &["a:1:write", "a:1"])] {
+        run(&format!("HSET {KEY} mode {mode} {} 1", owners.join(" 1 ")));
+        for owner in owners {
+            let contents = redis.contents();
+            ["mode", "d:1:write"].into_iter().for_each(remove);
+            assert_eq!(redis.contents(), contents);
+            assert_eq!(run(&format!("HGET {KEY} mode")).trim(), mode);
+            remove(owner);
+        }
+        assert_eq!(run(&format!("EXISTS {KEY}")).trim(), "0");
+    }
+}
+
+#[test]
+#[ignore = "needs Redis and redis-py: .ci/full runs it"]
 fn real_redis_deadline_in_the_value_shows_each_cause() {
     let (redis, observation) = (Redis::start("redis-getset"), Observation::of("--lock redis-getset"));
     drop(redis.client("assert server.setnx(key, int(time.time()) + 600)", ""));

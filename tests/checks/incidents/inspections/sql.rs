@@ -1,5 +1,7 @@
 //! PostgreSQL and MySQL. Their own clients send the statements of ShedLock and Spring Integration.
 
+use std::collections::BTreeSet;
+
 use super::host::{Process, free_ports};
 use super::{Checks, Host, Observation, Store, filled, wait_until};
 
@@ -43,7 +45,7 @@ struct Database {
     other_sessions: &'static str,
     /// A query for the locks that sessions hold by name.
     named_locks: &'static str,
-    /// A query for the sessions that others wait for.
+    /// A query for the sessions that wait, each with one that it waits for.
     blockers: &'static str,
 }
 
@@ -66,7 +68,7 @@ impl Database {
             utc_now: "timezone('utc', now())",
             other_sessions: "SELECT pid FROM pg_stat_activity WHERE client_port > 0 AND pid <> pg_backend_pid()",
             named_locks: "SELECT pid, objid FROM pg_locks WHERE locktype = 'advisory' ORDER BY 1",
-            blockers: "SELECT unnest(pg_blocking_pids(pid)) AS blocking_pid FROM pg_stat_activity;",
+            blockers: "SELECT pid, unnest(pg_blocking_pids(pid)) AS blocking_pid FROM pg_stat_activity;",
         };
         database.run(&format!("{SCHEMA} CREATE USER reader IN ROLE pg_read_all_data, pg_read_all_stats;"));
         database
@@ -89,9 +91,9 @@ impl Database {
             utc_now: "utc_timestamp(3)",
             other_sessions: "SELECT id FROM performance_schema.processlist WHERE user = 'root' AND id <> connection_id()",
             named_locks: "SELECT IS_USED_LOCK('job')",
-            blockers: "SELECT blocking_pid FROM sys.innodb_lock_waits;",
+            blockers: "SELECT waiting_pid AS pid, blocking_pid FROM sys.innodb_lock_waits;",
         };
-        database.run(&format!("{SCHEMA} CREATE USER reader; GRANT SELECT ON *.* TO reader;"));
+        database.run(&format!("{SCHEMA} CREATE USER reader; GRANT SELECT, PROCESS ON *.* TO reader;"));
         database
     }
 
@@ -104,14 +106,20 @@ impl Database {
         self.host.client(&format!("exec {}", self.writer), &format!("{statements}; SELECT 'ready';"), "ready")
     }
 
-    /// Starts a session whose statement waits for a row.
+    /// Returns the sessions that wait for a lock.
+    fn waiting(&self) -> BTreeSet<String> {
+        column(&self.run(self.blockers), &["pid"]).into_iter().map(str::to_owned).collect()
+    }
+
+    /// Starts a session whose statement waits for a lock.
     fn waiter(&self, statement: &str) -> Process {
+        let earlier = self.waiting();
         let waiter = self.host.client(
             &format!("exec {}", self.writer),
             &format!("SELECT 'ready';\n{statement};"),
             "ready",
         );
-        assert!(wait_until(|| self.run(self.blockers).lines().nth(1).is_some()));
+        assert!(wait_until(|| !self.waiting().is_subset(&earlier)));
         waiter
     }
 
@@ -145,13 +153,19 @@ impl Store for Database {
             ("TABLE", OWN_TABLE.table),
             ("CONDITION", "name = 'job'"),
         ];
-        commands.iter().map(|command| self.host.run(&filled(command, &values))).collect()
+        let mut outputs = Vec::<String>::new();
+        for command in commands {
+            let owner = command.contains("PID").then(|| column(&outputs[0], &["pid"]).first().copied());
+            let command = filled(command, &[("PID", owner.flatten().unwrap_or("0"))]);
+            outputs.push(self.host.run(&filled(&command, &values)));
+        }
+        outputs
     }
 
     fn shows(&self, reading: &str, checks: &Checks) -> bool {
         let Checks { first, second, .. } = checks;
         let sessions = |outputs: &[String]| -> Vec<String> {
-            let ids = column(outputs.last().unwrap(), &["pid", "processlist_id"]);
+            let ids = column(outputs.last().unwrap(), &["pid", "id"]);
             ids.into_iter().map(str::to_owned).collect()
         };
         let session_stays = || sessions(second).iter().any(|session| sessions(first).contains(session));
@@ -163,8 +177,8 @@ impl Store for Database {
         let has_owner = || second[0].contains(OWNER);
         let result = second[0].lines().nth(1);
         match reading {
-            "it prints no row" => result.is_none(),
-            "it prints a session" => result.is_some(),
+            "the first prints no row" => result.is_none(),
+            "the first prints a session" => result.is_some(),
             "it prints NULL" => result == Some("NULL"),
             "it prints a number" => result.is_some_and(|id| id.parse::<u64>().is_ok()),
             "no session stays in the list" => !session_stays(),
@@ -192,13 +206,14 @@ impl Store for Database {
             current.flatten().unwrap_or(former.to_owned())
         };
         let (row, mut sessions, time) = (&outputs[0], outputs.last().unwrap().clone(), "2001-01-01 00:00:00");
-        let mut session = value(&sessions, &["pid", "is_used_lock('job')"], "999999");
+        let mut session = value(row, &["pid", "is_used_lock('job')"], "999999");
         // The list of a table's writers does not show which has the lock's row, but a waiter does.
         if sessions.contains("xact_start")
-            || sessions.contains("processlist_id") && command.starts_with("mysql -e \"KILL")
+            || sessions.contains("trx_started") && command.starts_with("mysql -e \"KILL")
         {
-            let blockers = self.run(self.blockers);
-            session = value(&blockers, &["blocking_pid"], "999999");
+            let (blockers, waiting) = (self.run(self.blockers), self.waiting());
+            let root = column(&blockers, &["blocking_pid"]).into_iter().find(|id| !waiting.contains(*id));
+            root.filter(|_| is_current).unwrap_or("999999").clone_into(&mut session);
             let is_kept = |line: &&str| line.starts_with("pid") || line.starts_with(&format!("{session}\t"));
             sessions = Vec::from_iter(sessions.lines().filter(is_kept)).join("\n");
         }
@@ -260,7 +275,7 @@ fn stage_transaction_lock(database: &Database, design: &str, acquire: &str, need
     observation.assert_finds(database, "hang", "no-expiry");
     holder.pause();
     observation.assert_finds(database, "host-dies", "no-expiry");
-    let _waiter = needs_waiter.then(|| database.waiter(acquire));
+    let _waiters = needs_waiter.then(|| [(); 2].map(|()| database.waiter(acquire)));
     observation.assert_frees(database, "no-expiry");
 }
 
@@ -324,6 +339,49 @@ fn real_mysql_session_and_transaction_locks_show_each_cause() {
     let statements = ["SELECT GET_LOCK('job', -1)", "SELECT RELEASE_LOCK('job')", "0"];
     stage_session_lock(&mysql, "--lock mysql-get-lock", statements);
     stage_row_lock(&mysql, "--lock mysql-for-update");
+}
+
+#[test]
+#[ignore = "needs MySQL: .ci/full runs it"]
+fn real_mysql_shows_a_locked_row_with_or_without_the_instrument() {
+    let mysql = Database::mysql("instrument");
+    mysql.run("INSERT INTO INT_LOCK VALUES ('uuid', 'DEFAULT', 'worker-1', now(), now());");
+    let other_table = mysql.session("BEGIN; SELECT * FROM INT_LOCK FOR UPDATE");
+    Observation::of("--lock mysql-for-update").assert_finds(&mysql, "stops-competing", "free");
+    drop(other_table);
+    // This is MariaDB's default.
+    mysql.run("UPDATE performance_schema.setup_instruments SET enabled = 'NO' WHERE name LIKE '%/mdl';");
+    stage_row_lock(&mysql, "--lock mysql-for-update");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL: .ci/full runs it"]
+fn real_postgres_holder_that_its_waiters_block_is_spared_and_finishes() {
+    let (postgres, observation) =
+        (Database::postgres("blocked"), Observation::of("--lock postgres-advisory"));
+    let [cancel, terminate] = [0, 1].map(|index| &observation.recoveries[index].command);
+    let acquire = format!("SELECT pg_advisory_lock({ADVISORY_KEY})");
+    let _holder = postgres.session(&acquire);
+    let _waiters = [(); 2].map(|()| postgres.waiter(&acquire));
+    let outputs = postgres.check(&observation.commands);
+    assert_eq!(column(&outputs[1], &["query"]), [""; 0]);
+    postgres.free(cancel, &outputs, true);
+    assert_eq!(postgres.waiting().len(), 2);
+
+    // The holder's second connection waits for the snapshots of the waiters.
+    let _work = postgres.waiter("CREATE INDEX CONCURRENTLY owners ON locks (owner)");
+    let outputs = postgres.check(&observation.commands);
+    assert!(outputs[1].contains("CREATE INDEX"), "{outputs:?}");
+    postgres.free(terminate, &outputs, true);
+    postgres.free(cancel, &outputs, true);
+    let built = "SELECT indisvalid FROM pg_index WHERE indexrelid = 'owners'::regclass;";
+    assert!(wait_until(|| column(&postgres.run(built), &["indisvalid"]) == ["t"]));
+    assert_eq!(postgres.check(&observation.commands)[0], outputs[0]);
+
+    // Waiters that block nothing do not protect a holder.
+    let _waiters = [(); 2].map(|()| postgres.waiter(&acquire));
+    postgres.free(terminate, &outputs, true);
+    assert!(wait_until(|| postgres.check(&observation.commands)[0] != outputs[0]));
 }
 
 /// Follows a review's `advice` with the statements `lock` and `unlock`, beside the idle connections of a pool. `everywhere`

@@ -1,11 +1,18 @@
-//! Lets a policy decide each connection of some child processes and their descendants, in any language.
+//! Lets a policy decide each connection and each write of some child processes and their descendants, in any language.
 //!
-//! On Linux, a seccomp filter suspends the system calls that name an address, and `supervisor` continues or fails each.
-//! That guards against mistakes, not against a program that tries to evade it: another thread could change the address
-//! after it has been read.
+//! On Linux, a seccomp filter suspends the system calls that name an address, change a file or send a signal, and
+//! `supervisor` continues or fails each. That guards against mistakes, not against a program that tries to evade it:
+//! another thread could change the address or the path after it has been read.
+//!
+//! Landlock could not replace it. That needs a newer kernel, allows `chmod`, and does not tell which write it has refused.
 
 #![cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "nothing calls the policy"))]
 
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod calls;
+pub(crate) mod change;
+#[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
+mod memory;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod seccomp;
 pub(crate) mod sockets;
@@ -17,11 +24,13 @@ mod supervisor;
 
 use std::net::SocketAddr;
 use std::path::Path;
+use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::mpsc::{self, Sender};
 use std::{fmt, io};
 
-use crate::process::background;
+use crate::process::{self, Process, background, os};
+use change::{Change, Ruling};
 
 /// The address of a socket.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,6 +66,8 @@ pub(crate) struct Attempt {
     pub(crate) caller: u32,
     pub(crate) address: Address,
     pub(crate) usage: Usage,
+    /// The inode of the caller's socket.
+    pub(crate) socket: u64,
 }
 
 /// The decisions about watched processes. Each caller is suspended meanwhile.
@@ -64,14 +75,20 @@ pub(crate) trait Policy: Send + Sync {
     /// Returns `true` to let the call proceed, and `false` to fail it with `ECONNREFUSED`.
     fn admits(&self, attempt: &Attempt) -> bool;
 
+    /// Decides a change to a file.
+    fn decide(&self, change: &Change) -> Ruling;
+
+    /// Records that a signal has been refused, because its `target` is not one of this process's descendants.
+    fn record_signal(&self, target: u32);
+
     /// Records that a watched process is about to bind the socket with this inode.
     fn record_bind(&self, inode: u64, address: Address);
 
-    /// Records that a call has been failed, because its address could not be read for this reason.
+    /// Records that a call has been failed, because its arguments could not be read for this reason.
     fn record_unreadable(&self, caller: u32, reason: &str);
 }
 
-/// The reason why connections cannot be watched.
+/// The reason why processes cannot be watched.
 #[derive(Debug)]
 pub(crate) struct Unwatchable {
     pub(crate) reason: String,
@@ -88,6 +105,7 @@ impl From<io::Error> for Unwatchable {
 type Task = Box<dyn FnOnce() + Send>;
 
 /// A thread whose children are watched. A filter belongs to one thread, so the rest of this process is unaffected.
+#[derive(Clone)]
 pub(crate) struct Interceptor {
     tasks: Sender<Task>,
 }
@@ -107,8 +125,22 @@ impl Interceptor {
         supervisor::denied_privileges(self, program)
     }
 
+    /// Like [`Process::spawn`], for a process that is watched if there is an interceptor.
+    pub(crate) fn spawn(
+        interceptor: Option<&Interceptor>,
+        name: &str,
+        command: Command,
+        pipes: Option<(Stdio, Stdio)>,
+    ) -> process::Result<Process> {
+        // Only the child starts there. Its watchdog must be able to send signals when no supervisor is left.
+        Process::spawn_with(name, command, pipes, |mut command| match interceptor {
+            Some(interceptor) => interceptor.run(move || os::spawn_group(&mut command))?,
+            None => os::spawn_group(&mut command),
+        })
+    }
+
     /// Runs a task on the watched thread, and waits for its result.
-    pub(crate) fn run<T: Send + 'static>(&self, task: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
+    fn run<T: Send + 'static>(&self, task: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
         let (sender, result) = mpsc::channel();
         // If the thread has ended, `recv` reports that.
         let _ = self.tasks.send(Box::new(move || drop(sender.send(task()))));

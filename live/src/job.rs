@@ -28,10 +28,9 @@
 //! - `comparison` judges those records, and `explanation` words the result.
 //! - `cause` varies a failed run to find the responsible read, and the source lines of its requests.
 //! - `fix` repeats the search after a failure, with changes that are made from outside the job.
-//! - `guard` keeps the job from other servers throughout, and `operator` is the way to the user.
+//! - `guard` keeps the job from the user's servers and files throughout, and `operator` is the way to the user.
 //!
-//! This file is the entry point. It starts the audit again whenever the user has been asked about an address,
-//! and redacts everything that leaves it.
+//! This file is the entry point. It redacts everything that leaves the audit.
 
 mod attempt;
 mod cause;
@@ -50,16 +49,15 @@ mod search;
 mod servers;
 mod variants;
 
-use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use fencepost_logs::internal::Secrets;
-use fencepost_scenarios::internal::job::{Access, Job, JobAudit, Obstacle, Schedule};
+use fencepost_scenarios::internal::job::{Access, Contact, Job, JobAudit, Obstacle, Schedule};
 
 use crate::{Error, ProcessError, redact};
 use attempt::Attempt;
 use execution::testbed::Testbed;
-use guard::Guard;
+use guard::{Guard, without_views};
 pub use operator::Operator;
 use servers::schema::Schema;
 use variants::variants_of;
@@ -73,22 +71,21 @@ pub struct JobAuditor<'a> {
 }
 
 impl<'a> JobAuditor<'a> {
-    /// Prepares an audit, and runs nothing. Unless `can_ask` is set, [`Operator::ask`] is never called.
+    /// Prepares an audit, and runs nothing.
     ///
     /// # Errors
-    /// Fails if a schema cannot be read, or if the job is to be isolated and its connections cannot be
-    /// watched.
-    pub fn new(job: &'a Job, can_ask: bool) -> Result<Self, Error> {
+    /// Fails if a schema cannot be read, or if the job is to be isolated and cannot be watched.
+    pub fn new(job: &'a Job) -> Result<Self, Error> {
         let schemas: Vec<Schema> =
             job.schema_paths().into_iter().map(|path| Schema::read(path, job)).collect::<Result<_, _>>()?;
         // The job's secrets are learnt before the guard reads its settings. Among those, a password that the
         // command repeats would pass for an ordinary word.
         let mut secrets = Secrets::inherited().clone();
         redact::learn_job(job, &mut secrets);
-        Ok(JobAuditor { job, guard: Guard::new(job, &schemas, can_ask, &mut secrets)?, schemas, secrets })
+        Ok(JobAuditor { job, guard: Guard::new(job, &schemas, &mut secrets)?, schemas, secrets })
     }
 
-    /// Returns the reason why the job's connections cannot be watched, if they cannot.
+    /// Returns the reason why the job cannot be watched, if it cannot.
     pub fn unwatched(&self) -> Option<&str> {
         self.guard.unwatched()
     }
@@ -121,11 +118,9 @@ impl<'a> JobAuditor<'a> {
         Ok(audit)
     }
 
-    /// Attempts the audit until the guard has no question left for the user.
+    /// Attempts the audit, and does so a second time if its lanes turn out to share a file.
     ///
-    /// A connection to an unknown address is refused until the user decides, which spoils that attempt. If
-    /// the job has tried to reach a database of the user's, the results are discarded, and the audit reports
-    /// only that.
+    /// If the guard has stopped the audit, the results are discarded, and it reports only the reason.
     fn run_guarded(&mut self, only: Option<Schedule>, operator: &Operator<'_>) -> Result<JobAudit, Error> {
         let untested = JobAudit::untested(self.job, only);
         let deadline = self.job.budget.and_then(|budget| Instant::now().checked_add(budget));
@@ -134,25 +129,35 @@ impl<'a> JobAuditor<'a> {
                 Ok((audit, is_final)) => (Ok(audit), is_final),
                 Err(error) => (Err(error), false),
             };
-            let is_stopped = || operator.stop.load(Ordering::Relaxed);
-            match (result, self.guard.questions().first()) {
+            let has_refusal = !self.guard.refused_writes().is_empty()
+                || self.guard.contacts().iter().any(Contact::limits_the_test);
+            let unprepared = |problem: &str, output| {
+                let problem = format!("The job could not be prepared: {problem}.");
+                Ok(JobAudit {
+                    obstacle: Some(Obstacle { problem, output, ..Obstacle::default() }),
+                    ..untested.clone()
+                })
+            };
+            match result {
                 // Nothing in the runs that follow a failure changes it.
-                (Ok(mut audit), _) if is_final => {
+                Ok(mut audit) if is_final => {
                     audit.notes.extend(self.guard.obstacle().map(|obstacle| obstacle.problem));
                     return Ok(audit);
                 }
                 // The loop ends, and the obstacle replaces the result.
                 _ if self.guard.obstacle().is_some() => {}
-                (_, Some(question)) if !is_stopped() => self.guard.decide(question, (operator.ask)(question)),
+                _ if self.guard.take_clash() => {}
                 // The setup or the service may be sound, and have failed only because of the refusal.
-                (Err(Error::Process(ProcessError::Failed { problem, tail })), _)
-                    if self.guard.contacts().iter().any(|contact| contact.access == Access::Refused) =>
-                {
-                    let problem = format!("The job could not be prepared: {problem}.");
-                    let obstacle = Some(Obstacle { problem, output: tail, ..Obstacle::default() });
-                    return Ok(JobAudit { obstacle, ..untested });
+                Err(Error::Process(ProcessError::Failed { problem, tail })) if has_refusal => {
+                    return unprepared(&problem, tail);
                 }
-                (result, _) => return result,
+                Err(Error::Refused(message) | Error::Process(ProcessError::Unsupported(message)))
+                    if has_refusal =>
+                {
+                    let mut lines = message.lines().map(str::to_owned);
+                    return unprepared(&lines.next().unwrap_or_default(), lines.collect());
+                }
+                result => return result,
             }
         }
         Ok(JobAudit { obstacle: self.guard.obstacle(), ..untested })
@@ -175,7 +180,7 @@ impl<'a> JobAuditor<'a> {
         let (mut audit, search_results) = attempt.judge(&audit)?;
         // Each further run could repeat an effect at an address that the user has not agreed to.
         let is_contained = guard.contacts().iter().all(|contact| contact.access != Access::Unchecked);
-        let may_run = is_contained && guard.obstacle().is_none() && guard.questions().is_empty();
+        let may_run = is_contained && !guard.is_halted();
         let evidence = attempt.explain(&mut audit, &search_results, may_run);
         if may_run {
             audit.fixes = attempt.try_fixes(&audit, search_results, evidence, |secrets| {
@@ -194,7 +199,7 @@ impl<'a> JobAuditor<'a> {
         if matches!(error, Error::Interrupted) {
             return error;
         }
-        let mut message = error.to_string();
+        let mut message = without_views(&error.to_string());
         if matches!(error, Error::Process(ProcessError::Failed { .. })) {
             message.extend(self.guard.advice_on_privileges(self.job).map(|advice| format!("\n{advice}")));
         }
@@ -210,5 +215,6 @@ impl<'a> JobAuditor<'a> {
 fn publish(audit: &mut JobAudit, guard: &Guard, secrets: &mut Secrets) {
     audit.unwatched = guard.unwatched().map(str::to_owned);
     audit.contacts = guard.contacts();
-    redact::job_audit(audit, secrets);
+    audit.refused_writes = guard.refused_writes();
+    redact::job_audit(audit, secrets, without_views);
 }

@@ -21,7 +21,7 @@ use std::{env, io, thread};
 
 pub use error::Error;
 pub(crate) use error::{Context, Result};
-pub(crate) use groups::{Signal, kill_marked};
+pub(crate) use groups::{Signal, child_above, kill_marked};
 pub(crate) use tail::{Tail, printable};
 pub(crate) use watchdog::Directory;
 use watchdog::Watchdog;
@@ -51,15 +51,31 @@ struct State {
 impl Process {
     /// Starts a command, with its stderr in the tail. Without `pipes` (stdin, stdout), stdout goes there too.
     pub(crate) fn spawn(name: &str, command: Command, pipes: Option<(Stdio, Stdio)>) -> Result<Self> {
-        Self::try_spawn(name, command, pipes).context(format!("start {name}"))
+        Self::spawn_with(name, command, pipes, |mut command| os::spawn_group(&mut command))
     }
 
-    fn try_spawn(name: &str, mut command: Command, pipes: Option<(Stdio, Stdio)>) -> io::Result<Self> {
+    /// Like [`Process::spawn`], with another way to call [`os::spawn_group`].
+    pub(crate) fn spawn_with(
+        name: &str,
+        command: Command,
+        pipes: Option<(Stdio, Stdio)>,
+        start: impl FnOnce(Command) -> io::Result<Child>,
+    ) -> Result<Self> {
+        Self::try_spawn(name, command, pipes, start).context(format!("start {name}"))
+    }
+
+    fn try_spawn(
+        name: &str,
+        mut command: Command,
+        pipes: Option<(Stdio, Stdio)>,
+        start: impl FnOnce(Command) -> io::Result<Child>,
+    ) -> io::Result<Self> {
         let mut watchdog = Watchdog::for_groups()?;
         let (output, stderr) = io::pipe()?;
         let tail = Tail::follow(output)?;
         let (stdin, stdout) = pipes.unwrap_or((Stdio::null(), stderr.try_clone()?.into()));
-        let child = os::spawn_group(command.stdin(stdin).stdout(stdout).stderr(stderr))?;
+        command.stdin(stdin).stdout(stdout).stderr(stderr);
+        let child = start(command)?;
         watchdog.watch(&[child.id()]);
         let state =
             State { child, watchdog: Some(watchdog), stopped_groups: Vec::new(), unrelated: BTreeSet::new() };

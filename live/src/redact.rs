@@ -53,7 +53,9 @@ fn request_texts(
 }
 
 /// Redacts every text of a job's audit. The patterns name each field, so that a new one cannot be forgotten.
-pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
+///
+/// `rewrite` comes first, and takes the audit's own temporary names out of a text.
+pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets, rewrite: fn(&str) -> String) {
     let JobAudit {
         job,
         obstacle,
@@ -65,6 +67,7 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
         overwritten,
         notes,
         contacts,
+        refused_writes,
         fixes,
         variety: _,
         servers: _,
@@ -79,12 +82,23 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
     secrets.keep_readable([compared.as_slice(), excluded].concat());
     let (mut texts, mut all_differences) = (job_texts(job), Vec::new());
     let mut all_events = Vec::from_iter(trace);
-    texts.extend([compared, excluded, masked, overwritten, notes].into_iter().flatten());
+    texts.extend([compared, excluded, masked, overwritten, notes, refused_writes].into_iter().flatten());
     for Fix { change, sql, locations, consequence, evidence, status: _ } in fixes {
         texts.extend(locations.iter_mut().flat_map(location_texts));
         texts.extend([change, consequence, evidence].into_iter().chain(sql));
     }
-    for Contact { address, host, sources, is_udp: _, endpoint: _, actor: _, access: _ } in contacts {
+    for Contact {
+        address,
+        host,
+        sources,
+        is_udp: _,
+        endpoint: _,
+        http_variable: _,
+        is_telemetry: _,
+        actor: _,
+        access: _,
+    } in contacts
+    {
         texts.extend([address].into_iter().chain(host).chain(sources));
     }
     if let Some(Obstacle { problem, advice, differences, output }) = obstacle {
@@ -159,6 +173,7 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets) {
         }
         texts.extend([place, name, row]);
     }
+    texts.iter_mut().for_each(|text| **text = rewrite(text));
     secrets.redact_all(texts);
 }
 

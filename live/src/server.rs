@@ -20,7 +20,8 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::process::{Context, Error, Process, Result, lock, os};
+use crate::intercept::Interceptor;
+use crate::process::{Context, Error, Result, lock, os};
 pub(crate) use crate::proxy::Peer;
 use crate::proxy::{Direction, Listener, Network, Route, Source};
 use crate::tap::Tap;
@@ -42,38 +43,49 @@ pub(crate) struct Cluster {
     nodes: Vec<Node>,
     /// The URLs for each client, which lead to its own proxies.
     endpoints: Vec<Vec<String>>,
+    /// The thread that starts the servers, if they are watched.
+    interceptor: Option<Interceptor>,
 }
 
 impl Cluster {
     /// Starts the servers and waits until they can serve requests and fail over.
     pub(crate) fn start(config: &Config) -> Result<Self> {
-        Self::start_with(config, None)
+        Self::start_with(config, None, None)
     }
 
-    /// Starts the servers with the files of [`Cluster::snapshot`], or with new ones.
-    pub(crate) fn start_with(config: &Config, files: Option<&Template>) -> Result<Self> {
+    /// Starts the servers with the files of [`Cluster::snapshot`], or with new ones. An `interceptor` watches them.
+    pub(crate) fn start_with(
+        config: &Config,
+        files: Option<&Template>,
+        interceptor: Option<&Interceptor>,
+    ) -> Result<Self> {
         os::raise_file_limit();
         if config.clock_steps {
             config.kind.check(Fault::ClockStep)?;
         }
         // Another program can take a port before the server binds it, so that failure is retried with new ports.
         for _ in 0..3 {
-            match Self::start_once(config, files) {
+            match Self::start_once(config, files, interceptor) {
                 Err(Error::Failed { tail, .. })
                     if tail.iter().any(|line| line.contains("already in use")) => {}
                 result => return result,
             }
         }
-        Self::start_once(config, files)
+        Self::start_once(config, files, interceptor)
     }
 
-    fn start_once(config: &Config, files: Option<&Template>) -> Result<Self> {
+    fn start_once(
+        config: &Config,
+        files: Option<&Template>,
+        interceptor: Option<&Interceptor>,
+    ) -> Result<Self> {
         let mut cluster = Self {
             config: config.clone(),
             system: system::find(config.kind)?,
             network: Network::default(),
             nodes: Vec::new(),
             endpoints: Vec::new(),
+            interceptor: interceptor.cloned(),
         };
         cluster.add_nodes().context("prepare the servers")?;
         for client in 0..config.clients {
@@ -214,7 +226,7 @@ impl Cluster {
             clock.preload(&mut command)?;
         }
         let name = format!("{} node {}", self.config.kind.name(), node.index + 1);
-        let process = Process::spawn(&name, command, None)?;
+        let process = Interceptor::spawn(self.interceptor.as_ref(), &name, command, None)?;
         process.wait_until("start", || process.tail.text().contains(self.system.listening_message(node)))?;
         self.system.after_start(node);
         node.replace_process(Some(process));

@@ -2,7 +2,6 @@
 //!
 //! The same command audits a team's own job. `job` takes over if any of its flags is given.
 
-mod consent;
 mod job;
 mod progress;
 

@@ -5,6 +5,7 @@
 mod addresses;
 mod audit_stores;
 mod consensus;
+mod effects;
 mod evidence;
 mod job_fixes;
 mod job_frameworks;

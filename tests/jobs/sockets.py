@@ -28,6 +28,11 @@ def unix(path: str) -> None:
         client.connect(path)
 
 
+def logged(path: str) -> None:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as client:
+        client.connect(path)
+
+
 def datagrams(port: str) -> None:
     address = ("127.0.0.1", int(port))
     with socket.socket(type=socket.SOCK_DGRAM) as client:

@@ -7,10 +7,12 @@
 
 use std::io;
 use std::mem::offset_of;
-use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
+use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
 
-use libc::{seccomp_data, seccomp_notif, seccomp_notif_resp, sock_filter, sock_fprog};
+use libc::{seccomp_data, seccomp_notif, seccomp_notif_addfd, seccomp_notif_resp, sock_filter, sock_fprog};
 use rustix::event::{PollFd, PollFlags, poll};
+
+use super::calls::{FILE_CALLS, Usage, WRITING_FLAGS};
 
 /// The kernel's `AUDIT_ARCH_X86_64` or `AUDIT_ARCH_AARCH64`.
 const ARCHITECTURE: u32 = if cfg!(target_arch = "x86_64") { 0xC000_003E } else { 0xC000_00B7 };
@@ -24,7 +26,18 @@ pub(super) fn is_native(call: &seccomp_data) -> bool {
     call.arch == ARCHITECTURE && call.nr.cast_unsigned() < X32_CALLS
 }
 
-/// Returns a BPF program that suspends each call that can name an address, and each call of another architecture.
+/// The end of a suspended call.
+#[derive(Clone, Copy)]
+pub(super) enum Response {
+    Continue,
+    /// It fails with this `errno`.
+    Fail(i32),
+    /// It returns this value, without having run.
+    Return(i32),
+}
+
+/// Returns a BPF program that suspends each call that can name an address, change a file or send a signal, and each
+/// call of another architecture.
 fn filter() -> Vec<sock_filter> {
     let instruction = |code: u32, k: u32, jt, jf| sock_filter { code: code as u16, jt, jf, k };
     let load = |offset: usize| instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, offset as u32, 0, 0);
@@ -33,21 +46,41 @@ fn filter() -> Vec<sock_filter> {
     let finish_unless =
         |value, action| [instruction(libc::BPF_JMP | libc::BPF_JEQ, value, 1, 0), finish(action)];
     let (allow, suspend) = (libc::SECCOMP_RET_ALLOW, libc::SECCOMP_RET_USER_NOTIF);
+    let suspend_always = |call: libc::c_long| finish_if(libc::BPF_JEQ, call as u32, suspend);
+    let suspend_with_bits = |call: libc::c_long, argument: usize, bits: u32| {
+        let [test, suspension] = finish_if(libc::BPF_JSET, bits, suspend);
+        let lower_half = load(offset_of!(seccomp_data, args) + argument * size_of::<u64>());
+        [
+            instruction(libc::BPF_JMP | libc::BPF_JEQ, call as u32, 0, 4),
+            lower_half,
+            test,
+            suspension,
+            finish(allow),
+        ]
+    };
 
     let mut program = vec![load(offset_of!(seccomp_data, arch))];
     program.extend(finish_unless(ARCHITECTURE, suspend));
     program.push(load(offset_of!(seccomp_data, nr)));
     program.extend(finish_if(libc::BPF_JGE, X32_CALLS, suspend));
     for call in [libc::SYS_connect, libc::SYS_bind, libc::SYS_sendmsg, libc::SYS_sendmmsg] {
-        program.extend(finish_if(libc::BPF_JEQ, call as u32, suspend));
+        program.extend(suspend_always(call));
     }
-    // An io_uring connects without a system call. Runtimes fall back to ordinary calls if the kernel has none.
-    let missing = libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32;
-    program.extend(finish_if(libc::BPF_JEQ, libc::SYS_io_uring_setup as u32, missing));
-    // Every `send` is a `sendto` whose last argument, the length of the address, is 0.
-    program.extend(finish_unless(libc::SYS_sendto as u32, allow));
-    program.push(load(offset_of!(seccomp_data, args) + 5 * size_of::<u64>()));
-    program.extend(finish_unless(0, suspend));
+    for (call, operands) in FILE_CALLS {
+        match operands[0].usage {
+            Usage::Open(flags) => program.extend(suspend_with_bits(*call, flags, WRITING_FLAGS as u32)),
+            _ => program.extend(suspend_always(*call)),
+        }
+    }
+    // Every `send` is a `sendto` whose last argument, the length of the address, is 0. Signal 0 is only a test.
+    for (call, argument) in [(libc::SYS_sendto, 5), (libc::SYS_kill, 1), (libc::SYS_pidfd_send_signal, 1)] {
+        program.extend(suspend_with_bits(call, argument, u32::MAX));
+    }
+    // An io_uring works without system calls, and `openat2` has its flags where a filter cannot see them. Runtimes
+    // fall back to ordinary calls if the kernel lacks these.
+    for call in [libc::SYS_io_uring_setup, libc::SYS_openat2] {
+        program.extend(finish_if(libc::BPF_JEQ, call as u32, libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32));
+    }
     program.push(finish(allow));
     program
 }
@@ -120,10 +153,24 @@ impl Listener {
         }
     }
 
-    /// Lets a call proceed, or fails it with an `errno`. Fails if the call is no longer suspended.
-    pub(super) fn respond(&self, call: &seccomp_notif, errno: Option<i32>) -> io::Result<()> {
-        let flags = if errno.is_none() { libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32 } else { 0 };
-        let response = seccomp_notif_resp { id: call.id, val: 0, error: -errno.unwrap_or(0), flags };
+    /// Gives the caller a descriptor for an open file, and returns its number. That needs Linux 5.9.
+    pub(super) fn give(&self, call: &seccomp_notif, file: BorrowedFd<'_>) -> io::Result<i32> {
+        let srcfd = file.as_raw_fd().cast_unsigned();
+        let request = seccomp_notif_addfd { id: call.id, flags: 0, srcfd, newfd: 0, newfd_flags: 0 };
+        // SAFETY: The request reads one `seccomp_notif_addfd`, whose size its number encodes.
+        let number =
+            unsafe { libc::ioctl(self.0.as_raw_fd(), libc::SECCOMP_IOCTL_NOTIF_ADDFD, &raw const request) };
+        if number >= 0 { Ok(number) } else { Err(io::Error::last_os_error()) }
+    }
+
+    /// Ends the suspension of a call. Fails if it is no longer suspended.
+    pub(super) fn respond(&self, call: &seccomp_notif, response: Response) -> io::Result<()> {
+        let (val, error, flags) = match response {
+            Response::Continue => (0, 0, libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32),
+            Response::Fail(errno) => (0, -errno, 0),
+            Response::Return(value) => (value.into(), 0, 0),
+        };
+        let response = seccomp_notif_resp { id: call.id, val, error, flags };
         // SAFETY: The request reads one `seccomp_notif_resp`, whose size its number encodes.
         let result =
             unsafe { libc::ioctl(self.0.as_raw_fd(), libc::SECCOMP_IOCTL_NOTIF_SEND, &raw const response) };

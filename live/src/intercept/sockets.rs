@@ -75,6 +75,14 @@ fn unix_sockets() -> Vec<(u64, String)> {
     String::from_utf8_lossy(&table).lines().filter_map(socket).collect()
 }
 
+/// Returns `true` if the Unix socket with this inode sends datagrams.
+pub(crate) fn is_unix_datagram(inode: u64) -> bool {
+    let table = fs::read("/proc/net/unix").unwrap_or_default();
+    String::from_utf8_lossy(&table).lines().any(|line| {
+        matches!(Vec::from_iter(line.split_whitespace())[..], [_, _, _, _, "0002", _, found, ..] if found == inode.to_string())
+    })
+}
+
 /// Returns `true` if the Unix socket with this inode is open and has an address.
 pub(crate) fn is_bound(inode: u64) -> bool {
     unix_sockets().iter().any(|(bound, _)| *bound == inode)

@@ -1,43 +1,49 @@
-//! Reads the addresses of suspended calls from their callers' memory, and applies the policy.
+//! Receives the suspended calls, and applies the policy to each.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
-use std::mem::offset_of;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::net::{Ipv4Addr, UdpSocket};
+use std::os::fd::AsFd;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::{Arc, mpsc};
 use std::thread;
 
-use libc::{mmsghdr, msghdr, seccomp_notif};
+use libc::seccomp_notif;
 use rustix::thread::{Gid, Uid, no_new_privs, set_thread_res_gid, set_thread_res_uid};
 
-use super::seccomp::{Listener, is_native};
-use super::{Address, Attempt, Interceptor, Policy, Unwatchable, Usage};
-use crate::process::background;
-
-/// The most messages that the kernel sends in one call, `UIO_MAXIOV`.
-const MESSAGES_MAX: u64 = 1024;
+use super::calls::operands_of;
+use super::change::Ruling;
+use super::memory::Memory;
+use super::seccomp::{Listener, Response, is_native};
+use super::{Attempt, Interceptor, Policy, Unwatchable, Usage};
+use crate::process::{background, child_above};
 
 /// Installs the filter in the interceptor's thread, starts the threads that decide its calls, and tests the result.
 pub(super) fn start(interceptor: &Interceptor, policy: Arc<dyn Policy>) -> Result<(), Unwatchable> {
     let listener =
         Arc::new(interceptor.run(Listener::install)?.map_err(|error| refusal(&error, &kernel_release()))?);
-    // A signal can interrupt a call that has not been received, and Python takes an interrupted `connect` for
-    // one in progress. No call may therefore wait for the decision about another, which can take a name lookup.
-    let (receiver, (received, calls)) = (Arc::clone(&listener), mpsc::channel());
-    background(move || {
-        _ = std::iter::from_fn(|| receiver.receive()).try_for_each(|call| received.send(call))
-    })?;
-    background(move || {
-        for call in calls {
-            let errno = decide(&listener, &call, &*policy);
-            // Before Linux 5.5, a call cannot be continued. The probe then fails instead of hanging.
-            if listener.respond(&call, errno).is_err() {
-                let _ = listener.respond(&call, Some(libc::ENOSYS));
+    let start_queue = || {
+        let (listener, policy, (queue, calls)) =
+            (Arc::clone(&listener), Arc::clone(&policy), mpsc::channel());
+        let decide_all = move || {
+            for call in calls {
+                // Before Linux 5.5, a call cannot be continued. The probe then fails instead of hanging.
+                if listener.respond(&call, decide(&listener, &call, &*policy)).is_err() {
+                    let _ = listener.respond(&call, Response::Fail(libc::ENOSYS));
+                }
             }
-        }
+        };
+        background(decide_all).map(|()| queue)
+    };
+    // A signal can interrupt a call that has not been received, and Python takes an interrupted `connect` for
+    // one in progress. The receiver therefore decides nothing, since that can take a name lookup or a copy.
+    let (files, others) = (start_queue()?, start_queue()?);
+    background(move || {
+        let queue_of =
+            |call: &seccomp_notif| if operands_of(call.data.nr).is_some() { &files } else { &others };
+        _ = std::iter::from_fn(|| listener.receive()).try_for_each(|call| queue_of(&call).send(call));
     })?;
     // Under Yama, only an ancestor can read a process's memory, so a daemon must not be adopted by `init`.
     rustix::process::set_child_subreaper(Some(rustix::process::getpid())).map_err(io::Error::from)?;
@@ -114,114 +120,100 @@ pub(super) fn denied_privileges(interceptor: &Interceptor, program: &Path) -> Op
     }
 }
 
-/// Returns the error with which a call is to fail, if any. A call whose address is unknown never proceeds.
-fn decide(listener: &Listener, call: &seccomp_notif, policy: &dyn Policy) -> Option<i32> {
-    let memory = match Memory::of(call.pid) {
+/// Decides a call. One whose arguments are unknown never proceeds, unless it can change nothing.
+fn decide(listener: &Listener, call: &seccomp_notif, policy: &dyn Policy) -> Response {
+    let number = i64::from(call.data.nr);
+    let memory = match number {
         _ if !is_native(&call.data) => Err("it is a 32-bit program"),
-        opened => opened.map_err(|_| "it runs as another user, or forbids debugging"),
+        libc::SYS_kill | libc::SYS_pidfd_send_signal => return decide_signal(call, policy),
+        _ => match Memory::of(call.pid) {
+            // A server's process is unreadable from its change of user until it runs its program.
+            Err(_) if number == libc::SYS_chdir => return Response::Continue,
+            opened => opened.map_err(|_| "it runs as another user, or forbids debugging"),
+        },
     };
     if !listener.is_pending(call) {
-        return Some(libc::ESRCH);
+        return Response::Fail(libc::ESRCH);
     }
     let Ok(memory) = memory.inspect_err(|reason| policy.record_unreadable(call.pid, reason)) else {
-        return Some(libc::EPERM);
+        return Response::Fail(libc::EPERM);
     };
-    let Ok(addresses) = memory.addresses(call) else { return Some(libc::EFAULT) };
-    let socket = format!("/proc/{}/fd/{}", call.pid, call.data.args[0] as u32);
-    for address in addresses.iter().filter_map(|bytes| decode(bytes, call.pid)) {
-        let usage = match (i64::from(call.data.nr), is_udp(&socket)) {
+    let Ok(changes) = memory.changes(call) else { return Response::Fail(libc::EFAULT) };
+    match changes.iter().map(|change| policy.decide(change)).find(|ruling| *ruling != Ruling::Proceed) {
+        Some(Ruling::Discard) => tempfile::tempfile()
+            .and_then(|file| listener.give(call, file.as_fd()))
+            .map_or(Response::Fail(libc::EACCES), Response::Return),
+        Some(_) => Response::Fail(libc::EACCES),
+        None if operands_of(call.data.nr).is_some() => Response::Continue,
+        None => decide_addresses(&memory, call, policy),
+    }
+}
+
+fn decide_addresses(memory: &Memory, call: &seccomp_notif, policy: &dyn Policy) -> Response {
+    let Ok(addresses) = memory.addresses(call) else { return Response::Fail(libc::EFAULT) };
+    let descriptor = format!("/proc/{}/fd/{}", call.pid, call.data.args[0] as u32);
+    for address in addresses {
+        let socket = as_owner(call.pid, || fs::metadata(&descriptor)).map_or(0, |socket| socket.ino());
+        let usage = match (i64::from(call.data.nr), is_udp(call.pid, &descriptor)) {
             (libc::SYS_bind, _) => {
-                if let Ok(file) = fs::metadata(&socket) {
-                    policy.record_bind(file.ino(), address);
-                }
+                policy.record_bind(socket, address);
                 continue;
             }
             (_, false) => Usage::Connection,
             (libc::SYS_connect, true) => Usage::DatagramPeer,
             (_, true) => Usage::Datagram,
         };
-        if !policy.admits(&Attempt { caller: call.pid, address, usage }) {
-            return Some(libc::ECONNREFUSED);
+        if !policy.admits(&Attempt { caller: call.pid, address, usage, socket }) {
+            return Response::Fail(libc::ECONNREFUSED);
         }
     }
-    None
+    Response::Continue
+}
+
+/// Refuses a signal to a process that this one has not started, as a stale PID file can name.
+fn decide_signal(call: &seccomp_notif, policy: &dyn Policy) -> Response {
+    let first = call.data.args[0] as i32;
+    let target = if i64::from(call.data.nr) == libc::SYS_kill {
+        // A negative number names a group, whose leader has that ID. -1 is every process, and so includes `init`.
+        first.unsigned_abs()
+    } else {
+        let text = as_owner(call.pid, || fs::read_to_string(format!("/proc/{}/fdinfo/{first}", call.pid)));
+        let id = |line: &str| line.strip_prefix("Pid:")?.trim().parse().ok();
+        text.unwrap_or_default().lines().find_map(id).unwrap_or(0)
+    };
+    // The test of existence comes last, because a descendant can exit meanwhile.
+    if child_above(target).is_some() || !Path::new(&format!("/proc/{target}")).exists() {
+        return Response::Continue;
+    }
+    policy.record_signal(target);
+    Response::Fail(libc::EPERM)
 }
 
 /// Takes the path of a descriptor in `/proc`.
-fn is_udp(socket: &str) -> bool {
-    let mut protocol = [0; 32];
-    rustix::fs::getxattr(socket, "system.sockprotoname", &mut protocol).is_ok()
-        && protocol.starts_with(b"UDP")
-}
-
-/// The memory of another process.
-struct Memory(File);
-
-impl Memory {
-    fn of(process: u32) -> io::Result<Memory> {
-        let open = || File::open(format!("/proc/{process}/mem")).map(Memory);
-        // In a container, root may not read another user's memory, but one of its threads may become that user.
-        let open_as_owner = || {
-            let owner = fs::metadata(format!("/proc/{process}"))?;
-            let (user, group) = (Uid::from_raw(owner.uid()), Gid::from_raw(owner.gid()));
-            set_thread_res_gid(group, group, group)?;
-            set_thread_res_uid(user, user, user)?;
-            open()
-        };
-        open().or_else(|error| thread::scope(|scope| scope.spawn(open_as_owner).join().unwrap_or(Err(error))))
-    }
-
-    /// Returns each `sockaddr` that a call names.
-    fn addresses(&self, call: &seccomp_notif) -> io::Result<Vec<Vec<u8>>> {
-        let arguments = call.data.args;
-        let messages = match i64::from(call.data.nr) {
-            libc::SYS_sendmsg => 1,
-            libc::SYS_sendmmsg => u64::from(arguments[2] as u32).min(MESSAGES_MAX),
-            libc::SYS_sendto => return Ok(vec![self.address(arguments[4], arguments[5] as u32)?]),
-            _ => return Ok(vec![self.address(arguments[1], arguments[2] as u32)?]),
-        };
-        let address = |index: u64| {
-            let header = arguments[1].wrapping_add(index * size_of::<mmsghdr>() as u64);
-            let pointer = u64::from_ne_bytes(self.field(header, offset_of!(msghdr, msg_name))?);
-            self.address(pointer, u32::from_ne_bytes(self.field(header, offset_of!(msghdr, msg_namelen))?))
-        };
-        (0..messages).map(address).collect()
-    }
-
-    fn field<const SIZE: usize>(&self, structure: u64, offset: usize) -> io::Result<[u8; SIZE]> {
-        let mut bytes = [0; SIZE];
-        self.0.read_exact_at(&mut bytes, structure.wrapping_add(offset as u64)).map(|()| bytes)
-    }
-
-    fn address(&self, pointer: u64, length: u32) -> io::Result<Vec<u8>> {
-        let length = if pointer == 0 { 0 } else { size_of::<libc::sockaddr_storage>().min(length as usize) };
-        let mut bytes = vec![0; length];
-        self.0.read_exact_at(&mut bytes, pointer).map(|()| bytes)
-    }
-}
-
-/// Decodes a `sockaddr`. Returns `None` for other families, such as netlink, which leads only to the kernel.
-fn decode(bytes: &[u8], caller: u32) -> Option<Address> {
-    let (family, rest) = bytes.split_first_chunk()?;
-    let with_port = |ip: IpAddr| {
-        Some(Address::Ip(SocketAddr::new(ip.to_canonical(), u16::from_be_bytes(*rest.first_chunk()?))))
+fn is_udp(process: u32, socket: &str) -> bool {
+    let read = || {
+        let mut protocol = [0; 32];
+        rustix::fs::getxattr(socket, "system.sockprotoname", &mut protocol)?;
+        Ok(protocol.starts_with(b"UDP"))
     };
-    match (i32::from(u16::from_ne_bytes(*family)), rest) {
-        (libc::AF_INET, _) => with_port(IpAddr::from(*rest.get(2..)?.first_chunk::<4>()?)),
-        // The flow label precedes the address.
-        (libc::AF_INET6, _) => with_port(IpAddr::from(*rest.get(6..)?.first_chunk::<16>()?)),
-        (libc::AF_UNIX, [0, name @ ..]) => {
-            Some(Address::Unix(format!("@{}", String::from_utf8_lossy(name).trim_end_matches('\0'))))
+    as_owner(process, read).unwrap_or(false)
+}
+
+/// Reads something of a process. In a container, root may not do that for another user's, but one of its threads
+/// may become that user.
+pub(super) fn as_owner<T: Send>(process: u32, read: impl Fn() -> io::Result<T> + Sync) -> io::Result<T> {
+    let read_as_owner = || {
+        let owner = fs::metadata(format!("/proc/{process}"))?;
+        let (user, group) = (Uid::from_raw(owner.uid()), Gid::from_raw(owner.gid()));
+        set_thread_res_gid(group, group, group)?;
+        set_thread_res_uid(user, user, user)?;
+        read()
+    };
+    match read() {
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+            thread::scope(|scope| scope.spawn(read_as_owner).join().unwrap_or(Err(error)))
         }
-        // A path is resolved as the caller would resolve it, not as this process would.
-        (libc::AF_UNIX, [_, ..]) => {
-            let path = String::from_utf8_lossy(rest.split(|byte| *byte == 0).next()?);
-            let path = path.replacen("/proc/self/", &format!("/proc/{caller}/"), 1);
-            Some(Address::Unix(super::sockets::canonical(
-                &Path::new(&format!("/proc/{caller}/cwd")).join(path),
-            )))
-        }
-        _ => None,
+        result => result,
     }
 }
 

@@ -12,6 +12,10 @@ pub(super) fn start(_: &Interceptor, _: Arc<dyn Policy>) -> Result<(), Unwatchab
     })
 }
 
+pub(super) fn as_owner<T>(_: u32, read: impl Fn() -> std::io::Result<T>) -> std::io::Result<T> {
+    read()
+}
+
 pub(super) fn denied_privileges(_: &Interceptor, _: &Path) -> Option<&'static str> {
     None
 }

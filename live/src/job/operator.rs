@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use fencepost_logs::internal::Secrets;
-use fencepost_scenarios::internal::job::{Contact, JobAudit};
+use fencepost_scenarios::internal::job::JobAudit;
 
 /// The user's side of a running audit.
 pub struct Operator<'a> {
@@ -14,8 +14,6 @@ pub struct Operator<'a> {
     pub stage: &'a dyn Fn(&str),
     /// Receives the numbers of finished and planned experiments of the current stage.
     pub progress: &'a dyn Fn(u64, u64),
-    /// Asks the user about an address outside the audit. Returns `true` if the job may reach it.
-    pub ask: &'a dyn Fn(&Contact) -> bool,
     /// Receives the likely reason for a long wait. It quotes nothing from the job, and so needs no redaction.
     pub warn: &'a dyn Fn(&str),
     /// Receives the redacted verdict, with the secrets so far, before the first fix is tried. It is not

@@ -77,8 +77,12 @@ enum Backend {
 }
 
 impl Backend {
-    fn start(kind: Kind, files: Option<&Template>) -> Result<Backend> {
-        match kind.version().and_then(|_| Cluster::start_with(&Config::new(kind, 0), files)) {
+    fn start(kind: Kind, files: Option<&Template>, guard: &Guard) -> Result<Backend> {
+        // A server acts for the job, as when a foreign table makes it connect to another.
+        match kind
+            .version()
+            .and_then(|_| Cluster::start_with(&Config::new(kind, 0), files, guard.interceptor()))
+        {
             Ok(cluster) => Ok(Backend::Running(Box::new(cluster), kind)),
             Err(error @ Error::Missing { .. }) => {
                 let port = Listening::start(|_, is_needed| *lock(is_needed) = true).context("open a port")?;
@@ -135,8 +139,8 @@ fn unmonitored() -> Error {
 
 impl Servers {
     /// Starts the servers, the endpoints and the proxies. The servers are still empty.
-    pub(crate) fn start(job: &Job) -> Result<Servers> {
-        Servers::start_with(job, None)
+    pub(crate) fn start(job: &Job, guard: &Guard) -> Result<Servers> {
+        Servers::start_with(job, None, guard)
     }
 
     /// Returns the prepared data in a form from which other servers can start. No run may have changed it.
@@ -149,8 +153,12 @@ impl Servers {
     }
 
     /// Starts servers whose prepared data is that of others.
-    pub(crate) fn start_copy(job: &Job, Snapshot { keys, database }: &Snapshot) -> Result<Servers> {
-        let mut servers = Servers::start_with(job, database.as_ref().map(|(_, files)| files))?;
+    pub(crate) fn start_copy(
+        job: &Job,
+        Snapshot { keys, database }: &Snapshot,
+        guard: &Guard,
+    ) -> Result<Servers> {
+        let mut servers = Servers::start_with(job, database.as_ref().map(|(_, files)| files), guard)?;
         if let Some((own, saved)) = servers.keys.as_mut().zip(keys.as_ref()) {
             own.adopt(saved)?;
         }
@@ -160,7 +168,7 @@ impl Servers {
         Ok(servers)
     }
 
-    fn start_with(job: &Job, files: Option<&Template>) -> Result<Servers> {
+    fn start_with(job: &Job, files: Option<&Template>, guard: &Guard) -> Result<Servers> {
         let (database, kind) = match job.database {
             Storage::Mysql => (Server::Mysql, Kind::Mysql),
             _ => (Server::Postgres, Kind::Postgres),
@@ -170,8 +178,8 @@ impl Servers {
             kind.version()?;
         }
         let (redis, sql) = thread::scope(|scope| {
-            let redis = scope.spawn(|| Backend::start(Kind::Redis, None));
-            let sql = Backend::start(kind, files);
+            let redis = scope.spawn(|| Backend::start(Kind::Redis, None, guard));
+            let sql = Backend::start(kind, files, guard);
             (redis.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)), sql)
         });
         let backends = [redis?, sql?];

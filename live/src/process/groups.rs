@@ -91,6 +91,18 @@ pub(crate) fn kill_marked(entry: &str) {
     }
 }
 
+/// Returns the child of this process from which a process or a thread descends, or `None` if it is no descendant.
+///
+/// Only Linux shows the parents.
+pub(crate) fn child_above(id: u32) -> Option<u32> {
+    let status = fs::read(format!("/proc/{id}/status")).ok()?;
+    let status = String::from_utf8_lossy(&status);
+    let field =
+        |name: &str| status.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<u32>().ok());
+    let parent = field("PPid:")?;
+    if parent == std::process::id() { field("Tgid:") } else { child_above(parent) }
+}
+
 pub(super) fn have_exited(groups: &[u32]) -> bool {
     process_table().iter().all(|entry| !groups.contains(&entry.group))
 }

@@ -1,11 +1,13 @@
-//! Process groups, signals and users on Unix.
+//! Process groups, signals, users and files on Unix.
 
-use std::fs::Permissions;
+use std::fs::{Metadata, Permissions};
 use std::io;
-use std::os::unix::fs::{PermissionsExt, chown};
+pub(crate) use std::os::unix::fs::symlink;
+use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command};
+use std::time::{Duration, SystemTime};
 
 use rustix::process::{self, Pid, Resource, Rlimit};
 
@@ -14,7 +16,7 @@ use super::Signal;
 /// The user and group ID of `nobody`.
 const NOBODY: u32 = if cfg!(target_os = "macos") { u32::MAX - 1 } else { 65534 };
 
-pub(super) fn spawn_group(command: &mut Command) -> io::Result<Child> {
+pub(crate) fn spawn_group(command: &mut Command) -> io::Result<Child> {
     command.process_group(0).spawn()
 }
 
@@ -51,6 +53,27 @@ pub(crate) fn make_private(path: &Path) -> io::Result<()> {
     std::fs::set_permissions(path, Permissions::from_mode(0o700))
 }
 
+/// Returns the last time at which a file was written or renamed, or its attributes were changed.
+pub(crate) fn changed_at(file: &Metadata) -> SystemTime {
+    SystemTime::UNIX_EPOCH + Duration::new(file.ctime().unsigned_abs(), file.ctime_nsec() as u32)
+}
+
+pub(crate) fn has_other_names(file: &Metadata) -> bool {
+    file.nlink() > 1
+}
+
+/// Swaps two paths in one step.
+#[cfg(target_os = "linux")]
+pub(crate) fn exchange(first: &Path, second: &Path) -> io::Result<()> {
+    use rustix::fs::{CWD, RenameFlags, renameat_with};
+    Ok(renameat_with(CWD, first, CWD, second, RenameFlags::EXCHANGE)?)
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn exchange(_: &Path, _: &Path) -> io::Result<()> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
 /// Runs the command as `nobody` if this process is root.
 pub(crate) fn drop_root(command: &mut Command) {
     if process::geteuid().is_root() {
@@ -61,6 +84,12 @@ pub(crate) fn drop_root(command: &mut Command) {
 /// Gives a file to the user that [`drop_root`] selects.
 pub(crate) fn disown(path: &Path) -> io::Result<()> {
     if process::geteuid().is_root() { chown(path, Some(NOBODY), Some(NOBODY)) } else { Ok(()) }
+}
+
+/// Keeps this process's future children from dumping core. A dump holds their secrets, and an audit aborts some.
+pub(crate) fn forbid_core_dumps() {
+    // Lowering a limit cannot fail.
+    let _ = process::setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) });
 }
 
 /// Tries to raise the limit on open files: the proxies of a few clusters exceed the usual 256 or 1024.

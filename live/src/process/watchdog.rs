@@ -1,10 +1,13 @@
 //! Clean-up for exits that skip destructors: `process::exit`, an abort or a fatal signal.
 
+use std::env;
+use std::ffi::OsStr;
 use std::io::{self, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::LazyLock;
 
-use tempfile::TempDir;
+use tempfile::{Builder, TempDir};
 
 use super::os;
 
@@ -52,6 +55,13 @@ impl Drop for Watchdog {
     }
 }
 
+/// The start of the name of each [`Directory`].
+const PREFIX: &str = "fencepost-live-";
+
+/// The canonical directory in which they are.
+static PARENT: LazyLock<PathBuf> =
+    LazyLock::new(|| env::temp_dir().canonicalize().unwrap_or_else(|_| env::temp_dir()));
+
 /// A private temporary directory that is removed however this process exits.
 pub(crate) struct Directory {
     directory: TempDir,
@@ -60,11 +70,31 @@ pub(crate) struct Directory {
 
 impl Directory {
     pub(crate) fn new() -> io::Result<Self> {
-        let directory = TempDir::with_prefix("fencepost-live-")?;
+        Self::of_kind("")
+    }
+
+    /// Creates a directory whose path is [`Directory::path_prefix`], `kind`, and six random letters or digits.
+    pub(crate) fn of_kind(kind: &str) -> io::Result<Self> {
+        let directory =
+            Builder::new().prefix(&format!("{PREFIX}{kind}")).rand_bytes(6).tempdir_in(&*PARENT)?;
         os::make_private(directory.path())?;
         // The first attempt can race with a server that is not yet dead.
         let action = r#"command -p rm -rf "$1" || { command -p sleep 1; command -p rm -rf "$1"; }"#;
         Ok(Self { _watchdog: Watchdog::spawn(action, Some(directory.path()))?, directory })
+    }
+
+    /// Returns the text with which the path of each such directory starts.
+    pub(crate) fn path_prefix() -> PathBuf {
+        PARENT.join(PREFIX)
+    }
+
+    pub(crate) fn is_own_name(name: &OsStr) -> bool {
+        name.as_encoded_bytes().starts_with(PREFIX.as_bytes())
+    }
+
+    /// Returns `true` if a canonical path is in such a directory.
+    pub(crate) fn contains(path: &Path) -> bool {
+        path.strip_prefix(&*PARENT).is_ok_and(|rest| rest.iter().next().is_some_and(Self::is_own_name))
     }
 
     pub(crate) fn path(&self) -> &Path {

@@ -1,10 +1,14 @@
-//! States which addresses outside the audit a job opened, or that this is unknown.
+//! States which addresses and files outside the audit a job tried to use, or that this is unknown.
+
+use std::collections::BTreeSet;
 
 use fencepost_scenarios::internal::job::{Access, Actor, Contact, JobAudit};
 use fencepost_scenarios::internal::quoted;
 
 use crate::audit::one_line;
 use crate::story::wording::enumeration;
+
+const POSSIBLE_CAUSE: &str = " That may be the cause of the failure below.";
 
 /// Returns the paragraphs that qualify the verdict. There are none if the job kept to the audit's servers.
 pub(super) fn paragraphs(audit: &JobAudit) -> Vec<String> {
@@ -15,34 +19,68 @@ pub(super) fn paragraphs(audit: &JobAudit) -> Vec<String> {
         let mut text = sentences(&reached, |actor, list| format!("The {actor} also connected to {list}."));
         text += " Effects there were not compared, and may have happened in every run.";
         if reached.iter().any(|contact| contact.access == Access::Unchecked) {
-            text += " Add --isolate to refuse such connections.";
+            text += " With --isolate, the audit refuses such connections.";
         }
         paragraphs.push(text + &overridden(&reached).unwrap_or_default());
     }
-    if let Some(first) = refused.first() {
-        let mut text = sentences(&refused, |actor, list| {
-            format!("The audit kept the {actor} from connecting to {list}.")
-        });
-        text += match audit.obstacle {
-            Some(_) => " That may be the cause of the failure below.",
+    let (needed, telemetry): (Vec<_>, Vec<_>) =
+        refused.into_iter().partition(|contact| contact.limits_the_test());
+    let kept_from = |actor, list: &str| format!("The audit kept the {actor} from connecting to {list}.");
+    if !needed.is_empty() {
+        let consequence = match audit.obstacle {
+            Some(_) => POSSIBLE_CAUSE,
             None => " What follows a successful connection was not tested.",
         };
-        text += &overridden(&refused).unwrap_or_else(|| {
-            // `/` and `@` begin the path and the abstract name of a Unix socket.
-            let may_be_api = !first.is_udp && !first.address.starts_with(['/', '@']);
-            format!(
-                "{} To let the connection through, add --allow-address {}.",
-                if may_be_api {
-                    " To record the calls to an HTTP API, pass its variable to --http."
-                } else {
-                    ""
-                },
-                quoted(&first.pattern())
-            )
-        });
-        paragraphs.push(text);
+        let advice = overridden(&needed).unwrap_or_else(|| remedies(&needed));
+        paragraphs.push(sentences(&needed, kept_from) + consequence + &advice);
+    }
+    if let Some(first) = telemetry.first() {
+        let consequence = match audit.obstacle {
+            Some(_) => format!(" If the job needs that, add --allow-address {}.", quoted(&first.pattern())),
+            None => " That is taken for metrics or logs, and does not affect the result.".to_owned(),
+        };
+        paragraphs.push(sentences(&telemetry, kept_from) + &consequence);
+    }
+    if let Some(last) = audit.refused_writes.last() {
+        let consequence = match audit.obstacle {
+            Some(_) => format!(
+                "{POSSIBLE_CAUSE} Have the job use a relative path, $HOME or $TMPDIR. If every run may really change it, \
+                 add --allow-write {}.",
+                quoted(last)
+            ),
+            None => " The job went on without that.".to_owned(),
+        };
+        paragraphs.push(format!(
+            "The audit refused to change {}.{consequence}",
+            enumeration(&audit.refused_writes)
+        ));
     }
     paragraphs.iter().map(|paragraph| one_line(paragraph)).collect()
+}
+
+/// Returns sentences, each after a space, with the flags that settle some refused connections.
+fn remedies(contacts: &[&Contact]) -> String {
+    let flags = |flag: &str, values: BTreeSet<String>| {
+        Vec::from_iter(values.iter().map(|value| format!("{flag} {}", quoted(value)))).join(" ")
+    };
+    let (apis, others): (Vec<&Contact>, Vec<_>) =
+        contacts.iter().partition(|contact| contact.http_variable.is_some());
+    let mut text = String::new();
+    if !apis.is_empty() {
+        let variables = apis.iter().filter_map(|contact| contact.http_variable.clone()).collect();
+        text += &format!(" To record those calls without making them, add {}.", flags("--http", variables));
+    }
+    // `/` and `@` begin the path and the abstract name of a Unix socket.
+    if others.iter().any(|contact| !contact.address.starts_with(['/', '@'])) {
+        text += " If it is an HTTP API, have the job read its URL from a variable, and pass that to --http.";
+    }
+    if !others.is_empty() {
+        text += &format!(
+            " If it is a test server, on which every run may have its effects, add {}.",
+            flags("--allow-address", others.iter().map(|contact| contact.pattern()).collect())
+        );
+    }
+    text
 }
 
 /// Returns a sentence, after a space, if the job seems to have ignored an endpoint of `--http`.
@@ -53,11 +91,11 @@ fn overridden(contacts: &[&Contact]) -> Option<String> {
     ))
 }
 
-/// Returns the warning for a system on which connections cannot be watched, for this reason.
+/// Returns the warning for a system on which the job cannot be watched, for this reason.
 pub fn unwatched(reason: &str) -> String {
     format!(
-        "The job's connections cannot be watched here ({reason}). The audit checks only its environment and its .env \
-         files, so the job can reach any other server that it knows."
+        "The job cannot be watched here ({reason}). The audit checks only its environment and its .env files, so it \
+         can reach any other server that it knows, and change any file that was not copied for it."
     )
 }
 

@@ -70,6 +70,12 @@ impl Conclusion {
                     format!("Inconclusive: the job may be unsafe {}.", result.condition.circumstance());
                 new(Signal::Unknown, &answer, &result.explanation, &untried(audit))
             }
+            _ if audit.lacks_connection() => new(
+                Signal::Unknown,
+                "Inconclusive: a part of the job was not tested.",
+                "No failure was found in the rest.",
+                "",
+            ),
             Some(_) => new(
                 Signal::Pass,
                 "This schedule left the data as a serial run does.",

@@ -43,6 +43,7 @@ impl JobCard<'_> {
             "notes": audit.notes,
             "connections_watched": audit.unwatched.is_none(),
             "other_addresses": Value::from_iter(audit.contacts.iter().map(contact)),
+            "refused_writes": audit.refused_writes,
         });
         format!("{document:#}\n")
     }

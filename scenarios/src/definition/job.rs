@@ -67,10 +67,12 @@ pub struct Job {
     pub timeout: Duration,
     /// The time for which a rival may wait for the lock, to see whether it gives up.
     pub max_wait: Duration,
-    /// Whether connections to addresses outside the audit are refused.
-    pub is_isolated: bool,
-    /// The addresses outside the audit that may be reached without asking.
+    /// The user's choice of isolation, or `None` for the default. See [`Job::is_isolated`].
+    pub isolation: Option<bool>,
+    /// The addresses outside the audit that may be reached.
     pub allowed_addresses: Vec<AddressPattern>,
+    /// The files and directories outside the job's private copy that may be changed.
+    pub writable_paths: Vec<String>,
     /// Whether the audit ends with its verdict, and tries no fix.
     pub skips_fixes: bool,
     /// The number of experiments that run at once, or `None` to derive it from the number of processors.
@@ -103,8 +105,9 @@ impl Default for Job {
             timeout: Duration::from_secs(60),
             // A little more than the most common timeouts, 5 and 10 s.
             max_wait: Duration::from_secs(11),
-            is_isolated: false,
+            isolation: None,
             allowed_addresses: Vec::new(),
+            writable_paths: Vec::new(),
             preparations: Vec::new(),
             responses: Vec::new(),
             skips_fixes: false,
@@ -139,6 +142,7 @@ pub enum Setting {
     MaxWait,
     Isolate,
     AllowAddress,
+    AllowWrite,
     NoFixes,
     Parallel,
     Budget,
@@ -146,7 +150,7 @@ pub enum Setting {
 
 impl Setting {
     /// Every setting with its key, in the order of a file.
-    pub(crate) const KEYS: [(Setting, &'static str); 23] = [
+    pub(crate) const KEYS: [(Setting, &'static str); 24] = [
         (Setting::Job, "job"),
         (Setting::Request, "request"),
         (Setting::Rival, "rival"),
@@ -167,6 +171,7 @@ impl Setting {
         (Setting::MaxWait, "max_wait"),
         (Setting::Isolate, "isolate"),
         (Setting::AllowAddress, "allow_address"),
+        (Setting::AllowWrite, "allow_write"),
         (Setting::NoFixes, "no_fixes"),
         (Setting::Parallel, "parallel"),
         (Setting::Budget, "budget"),
@@ -186,7 +191,8 @@ impl Setting {
     /// Returns `true` if it can have several values.
     pub(crate) fn is_list(self) -> bool {
         use Setting::{
-            Allow, AllowAddress, Check, Header, Http, HttpResponse, Ignore, Only, Prepare, Require, Schema,
+            Allow, AllowAddress, AllowWrite, Check, Header, Http, HttpResponse, Ignore, Only, Prepare,
+            Require, Schema,
         };
         matches!(
             self,
@@ -201,6 +207,7 @@ impl Setting {
                 | Allow
                 | Require
                 | AllowAddress
+                | AllowWrite
         )
     }
 }
@@ -274,9 +281,10 @@ impl Job {
                     count.ok_or(format!("this is not a number from 1 to {PARALLEL_MAX}\nfor example: 2"))?,
                 );
             }
-            Setting::Isolate => self.is_isolated = switch()?,
+            Setting::Isolate => self.isolation = Some(switch()?),
             Setting::NoFixes => self.skips_fixes = switch()?,
             Setting::AllowAddress => self.allowed_addresses.push(value.trim().parse()?),
+            Setting::AllowWrite => self.writable_paths.push(text),
         }
         Ok(())
     }
@@ -317,9 +325,20 @@ impl Job {
             Setting::MaxWait => unless_default(self.max_wait, default.max_wait),
             Setting::Budget => unless_default(self.budget.unwrap_or_default(), Duration::ZERO),
             Setting::Parallel => self.parallel.iter().map(usize::to_string).collect(),
-            Setting::Isolate => Vec::from_iter(self.is_isolated.then(|| true.to_string())),
+            Setting::Isolate => self.isolation.iter().map(bool::to_string).collect(),
+            Setting::AllowWrite => self.writable_paths.clone(),
             Setting::AllowAddress => self.allowed_addresses.iter().map(AddressPattern::to_string).collect(),
         }
+    }
+
+    /// Returns `true` if the job must be watched, and may reach only the addresses that the user has allowed.
+    pub fn is_isolated(&self) -> bool {
+        self.isolation.unwrap_or(true)
+    }
+
+    /// Returns the commands of the job, its rival, its setup and its checks.
+    pub fn commands(&self) -> impl Iterator<Item = &String> {
+        [&self.command].into_iter().chain(&self.rival).chain(&self.setup).chain(&self.checks)
     }
 
     /// Returns the directory in which the commands run.

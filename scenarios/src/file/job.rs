@@ -41,8 +41,7 @@ impl Job {
         let line = |(setting, key): (Setting, &str)| {
             let mut values = Vec::from_iter(self.values(setting).into_iter().map(toml::Value::String));
             let value = if values.len() > 1 { toml::Value::Array(values) } else { values.pop()? };
-            // A switch has a value only if it is on.
-            let value = if setting.is_switch() { true.into() } else { value };
+            let value = if setting.is_switch() { (value.as_str() == Some("true")).into() } else { value };
             Some(format!("{key} = {value}\n"))
         };
         let head = "# Test this job with `fencepost audit FILE`. Commands run in the directory of this file.";
@@ -61,6 +60,7 @@ pub fn arguments(
     mut quote: impl FnMut(&str) -> String,
 ) -> String {
     let flags = settings.iter().map(|(setting, value)| match setting {
+        Setting::Isolate if value == "false" => "--no-isolate".to_owned(),
         _ if setting.is_switch() => setting.flag(),
         _ => format!("{} {}", setting.flag(), quote(value)),
     });
@@ -146,8 +146,9 @@ mod tests {
             "kill",
             "90",
             "31s",
-            "true",
+            "false",
             "localhost:9200",
+            "/var/lib/shop",
             "true",
             "2",
             "5min",

@@ -18,6 +18,10 @@ pub struct Contact {
     pub is_udp: bool,
     /// The variable of `--http` that names the address, although the audit replaces it.
     pub endpoint: Option<String>,
+    /// A variable that holds an HTTP URL with that address, and so can be passed to `--http`.
+    pub http_variable: Option<String>,
+    /// Whether it receives only metrics or logs, on which the job's work does not depend.
+    pub is_telemetry: bool,
     /// The first program that tried to reach it.
     pub actor: Actor,
     /// The audit's decision.
@@ -50,13 +54,18 @@ impl fmt::Display for Actor {
 pub enum Access {
     /// The user has allowed it.
     Allowed,
-    /// It was reached because the audit is not isolated, and could not ask.
+    /// It was reached because the audit is not isolated.
     Unchecked,
     /// It was not reached.
     Refused,
 }
 
 impl Contact {
+    /// Returns `true` if it was refused, and what the job does after such a connection was therefore not tested.
+    pub fn limits_the_test(&self) -> bool {
+        self.access == Access::Refused && !self.is_telemetry
+    }
+
     /// Returns the value of `--allow-address` that exempts this contact: `host:port` if the host's name is
     /// known, and otherwise the address.
     pub fn pattern(&self) -> String {

@@ -48,7 +48,9 @@ pub struct JobAudit {
     pub notes: Vec<String>,
     /// The addresses outside the audit that the job or its setup tried to reach.
     pub contacts: Vec<Contact>,
-    /// The reason why those are unknown, or `None` if connections were watched.
+    /// The files of the user's that the setup, or the job before its first connection, was kept from changing.
+    pub refused_writes: Vec<String>,
+    /// The reason why both are unknown, or `None` if the job was watched.
     pub unwatched: Option<String>,
     /// Whether a signal ended the audit early.
     pub interrupted: bool,
@@ -70,7 +72,8 @@ impl JobAudit {
 
     /// Returns the exit status. Every report takes its conclusion from it.
     ///
-    /// A pass needs the runs of [`Condition::Order`], unless the user asked for a single schedule.
+    /// A pass needs the runs of [`Condition::Order`], unless the user asked for a single schedule. It also
+    /// needs every connection on which the work may depend.
     pub fn exit(&self) -> Exit {
         let supports_pass = |result: &ConditionResult| {
             result.status != Status::NotTested
@@ -78,11 +81,16 @@ impl JobAudit {
         };
         let at_best = match self.interrupted {
             true => Exit::Interrupted,
-            false if self.is_out_of_budget => Exit::Inconclusive,
+            false if self.is_out_of_budget || self.lacks_connection() => Exit::Inconclusive,
             false if self.results.iter().any(supports_pass) => Exit::AsExpected,
             false => Exit::Inconclusive,
         };
         self.results.iter().map(|result| self.exit_of(result)).fold(at_best, Exit::and)
+    }
+
+    /// Returns `true` if a refused connection has kept a part of the job from being tested.
+    pub fn lacks_connection(&self) -> bool {
+        self.contacts.iter().any(Contact::limits_the_test)
     }
 
     /// Returns the exit status of one result alone. A failure does not count if the user has allowed it, or

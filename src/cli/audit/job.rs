@@ -15,7 +15,6 @@ use fencepost_scenarios::Exit;
 use fencepost_scenarios::internal::job::{self, Job, Schedule, Setting};
 use fencepost_scenarios::internal::quoted;
 
-use super::consent;
 use super::progress::Progress;
 use crate::cli::interrupt::{self, INTERRUPTED};
 use crate::cli::output::{Flag, Outputs};
@@ -44,12 +43,18 @@ pub(super) struct JobArguments {
     /// The body with which that endpoint responds, to all calls or to some; repeatable
     #[arg(long, value_name = "[METHOD PATH] BODY")]
     http_response: Vec<String>,
-    /// Refuse connections to anything but the audit's servers and endpoints. Other databases are always refused
-    #[arg(long)]
+    /// Refuse connections to anything but the audit's servers and endpoints. This is the default
+    #[arg(long, overrides_with = "no_isolate")]
     isolate: bool,
+    /// Let the job reach any address that is no database, and run it even where it cannot be watched
+    #[arg(long, overrides_with = "isolate")]
+    no_isolate: bool,
     /// Let the job reach this host, host:port or Unix socket, whose effects are not compared; repeatable
     #[arg(long, value_name = "ADDRESS")]
     allow_address: Vec<String>,
+    /// Let the job change this file or directory outside its own, which is neither compared nor reset; repeatable
+    #[arg(long, value_name = "PATH")]
+    allow_write: Vec<String>,
     /// Do not compare this table, column, key or JSON field. `*` matches any text; repeatable
     #[arg(long, value_name = "NAME")]
     ignore: Vec<String>,
@@ -105,7 +110,8 @@ impl JobArguments {
 
     /// Returns the flags that were given, as settings of a job file. A repeated flag yields one for each value.
     fn settings(&self) -> Vec<(Setting, String)> {
-        let [isolate, no_fixes] = [self.isolate, self.no_fixes].map(|is_on| is_on.then(|| true.to_string()));
+        let isolate = (self.isolate || self.no_isolate).then(|| self.isolate.to_string());
+        let no_fixes = self.no_fixes.then(|| true.to_string());
         let all = [
             (Setting::Job, self.job.as_slice()),
             (Setting::Request, self.request.as_slice()),
@@ -125,6 +131,7 @@ impl JobArguments {
             (Setting::MaxWait, self.max_wait.as_slice()),
             (Setting::Isolate, isolate.as_slice()),
             (Setting::AllowAddress, &self.allow_address),
+            (Setting::AllowWrite, &self.allow_write),
             (Setting::NoFixes, no_fixes.as_slice()),
             (Setting::Budget, self.budget.as_slice()),
         ];
@@ -142,7 +149,10 @@ fn job_of(flags: &JobArguments, settings: &[(Setting, String)]) -> anyhow::Resul
         None => bail!("no job is selected\nadd --job 'COMMAND', or name a job file"),
     };
     for (setting, value) in settings {
-        let value = if *setting == Setting::Schema { schema_path(value, &job)? } else { value.clone() };
+        let value = match setting {
+            Setting::Schema | Setting::AllowWrite => path_for(value, &job)?,
+            _ => value.clone(),
+        };
         job.set(*setting, &value).map_err(|error| anyhow!("{} {value}: {error}", setting.flag()))?;
     }
     let has_request = job.request.is_some() || job.rival_request.is_some();
@@ -166,7 +176,7 @@ fn job_of(flags: &JobArguments, settings: &[(Setting, String)]) -> anyhow::Resul
 }
 
 /// Resolves a path from the command line against the current directory. One that exists only beside the job file works too.
-fn schema_path(path: &str, job: &Job) -> std::io::Result<String> {
+fn path_for(path: &str, job: &Job) -> std::io::Result<String> {
     let is_beside_file =
         job.directory() == Path::new(".") || !Path::new(path).exists() && job.directory().join(path).exists();
     Ok(if is_beside_file { path.to_owned() } else { path::absolute(path)?.display().to_string() })
@@ -184,7 +194,7 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
         return Ok(Exit::AsExpected);
     }
 
-    let mut auditor = JobAuditor::new(&job, consent::can_ask())?;
+    let mut auditor = JobAuditor::new(&job)?;
     let outputs = Outputs::open(&arguments.outputs(), auditor.inputs())?;
     if let Some(reason) = auditor.unwatched() {
         screen.warn(&unwatched(reason));
@@ -212,7 +222,6 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
         stop: &INTERRUPTED,
         stage: &|name| progress.begin(name),
         progress: &|finished, planned| progress.show(finished, planned),
-        ask: &|contact| progress.suspend(|| consent::ask(contact, screen.width)),
         warn: &|reason| progress.suspend(|| screen.warn(reason)),
         announce: &|audit, secrets| {
             let (words, variables) = &redacted_flags(secrets);

@@ -3,7 +3,7 @@
 use std::fs;
 use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
-use std::os::unix::net::UnixListener;
+use std::os::unix::net::{UnixDatagram, UnixListener};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
@@ -48,9 +48,9 @@ fn sandbox(name: &str) -> Sandbox {
 }
 
 /// Runs a command through a script of `tests/jobs`, with only its own variables so that the user's settings do not count.
-fn through(script: &str, arguments: &[&str], command: &Command) -> Command {
+fn through(script: &str, command: &Command) -> Command {
     let mut wrapper = Command::new("python3");
-    wrapper.arg(format!("{}/tests/jobs/{script}.py", env!("CARGO_MANIFEST_DIR"))).args(arguments);
+    wrapper.arg(format!("{}/tests/jobs/{script}.py", env!("CARGO_MANIFEST_DIR")));
     wrapper
         .arg(command.get_program())
         .args(command.get_args())
@@ -61,7 +61,7 @@ fn through(script: &str, arguments: &[&str], command: &Command) -> Command {
 }
 
 /// Makes a command run without privileges, from a copy of the program that any user can reach.
-fn unprivileged(sandbox: &Sandbox, command: &Command) -> Command {
+pub(super) fn unprivileged(sandbox: &Sandbox, command: &Command) -> Command {
     let copy = sandbox.path("fencepost");
     if !copy.exists() {
         assert!(Command::new("cp").arg(command.get_program()).arg(&copy).status().unwrap().success());
@@ -156,7 +156,7 @@ fn real_jobs_are_kept_from_a_database_however_it_is_recognised() {
     assert_says(&ran.stdout, &["The audit sets REDIS_URL, but python3 was started without it"]);
     assert!(!ran.stdout.contains("override"), "{}", ran.stdout);
     // The same file is harmless if the environment wins.
-    sandbox.run(audit(&sandbox, "python3 sockets.py own", "--isolate"), 0);
+    sandbox.run(audit(&sandbox, "python3 sockets.py own", ""), 0);
     assert_eq!(other.connections(), 0);
 
     let socket = UnixListener::bind(sandbox.path(".s.PGSQL.5432")).unwrap();
@@ -213,7 +213,7 @@ fn real_jobs_have_their_schema_kept_from_other_servers() {
         format!("\\connect postgresql://{}/app\nCREATE TABLE a ();\n", other.address()),
     )
     .unwrap();
-    let command = audit(&sandbox, "true", "--schema dump.sql --isolate");
+    let command = audit(&sandbox, "true", "--schema dump.sql");
     // Root runs `psql` as another user, whose memory it cannot read directly in a container.
     for command in [without_ptrace(&sandbox, &command), command] {
         let ran = sandbox.run(command, 5);
@@ -229,6 +229,39 @@ fn real_jobs_have_their_schema_kept_from_other_servers() {
         &["a PostgreSQL server"],
     );
     assert_eq!(other.connections(), 0);
+}
+
+#[test]
+#[ignore = "needs seccomp and PostgreSQL: .ci/run runs it"]
+fn real_job_does_no_harm_through_a_foreign_table() {
+    let (sandbox, other) = (sandbox("foreign"), Bystander::new());
+    let dump = format!(
+        "CREATE EXTENSION postgres_fdw;
+        CREATE SERVER ledger FOREIGN DATA WRAPPER postgres_fdw OPTIONS (host '127.0.0.1', port '{}');
+        CREATE USER MAPPING FOR public SERVER ledger;
+        CREATE FOREIGN TABLE postings (cents int) SERVER ledger;",
+        other.port
+    );
+    fs::write(sandbox.path("dump.sql"), dump).unwrap();
+    let command = |flags| audit(&sandbox, "psql -c 'INSERT INTO postings VALUES (1)'", flags);
+    let (plain, open) = (command("--schema dump.sql"), command("--schema dump.sql --no-isolate"));
+    for command in [without_ptrace(&sandbox, &plain), unprivileged(&sandbox, &plain), open] {
+        assert_says(&sandbox.run(command, 5).stdout, &["The audit's own PostgreSQL tried", &other.address()]);
+    }
+    assert_eq!(other.connections(), 0);
+}
+
+#[test]
+#[ignore = "needs seccomp, Python and Redis: .ci/full runs it"]
+fn real_jobs_pass_without_a_socket_for_datagrams_but_not_without_one_for_requests() {
+    let sandbox = sandbox("unix");
+    let _servers =
+        (UnixDatagram::bind(sandbox.path("log")).unwrap(), UnixListener::bind(sandbox.path("api")).unwrap());
+    let audit_of =
+        |usage: &str| audit(&sandbox, &format!("python3 sockets.py {usage}; python3 sockets.py own"), "");
+    assert_says(&sandbox.run(audit_of("logged log"), 0).stdout, &["taken for metrics or logs"]);
+    let flag = format!("--allow-address {}", sandbox.path("api").display());
+    assert_says(&sandbox.run(audit_of("unix api"), 5).stdout, &[&flag]);
 }
 
 #[test]
@@ -248,9 +281,17 @@ fn real_jobs_reach_another_address_only_if_not_isolated_and_the_verdict_names_it
     let (sandbox, other) = (sandbox("others"), Bystander::new());
     fs::write(sandbox.path(".env"), format!("PAY_URL=http://{}\n", other.address())).unwrap();
     let job = format!("python3 sockets.py tolerant {}", other.port);
-    let allowed = format!("--isolate --allow-address localhost:{}", other.port);
-    for (flags, is_refused) in [("", false), ("--isolate", true), (&allowed, false)] {
-        let card = sandbox.json(audit(&sandbox, &job, flags), 0);
+    let allowed = format!("--allow-address localhost:{}", other.port);
+    fs::write(sandbox.path("open.toml"), "format = 'fencepost.job/1'\njob = 'true'\nisolate = false")
+        .unwrap();
+    for (flags, is_refused) in [
+        ("", true),
+        ("--no-isolate", false),
+        ("open.toml", false),
+        ("open.toml --isolate", true),
+        (&allowed, false),
+    ] {
+        let card = sandbox.json(audit(&sandbox, &job, flags), if is_refused { 5 } else { 0 });
         assert_described(&published("job-audit.schema.json"), card.clone(), "/other_addresses/0");
         let contacts = card["other_addresses"].as_array().unwrap();
         let contact = contacts.iter().find(|contact| contact["address"] == other.address()).unwrap();
@@ -260,18 +301,18 @@ fn real_jobs_reach_another_address_only_if_not_isolated_and_the_verdict_names_it
         );
         assert_eq!(other.connections() == 0, is_refused, "{flags}");
         let (start, limit) = match is_refused {
-            true => ("The audit kept the job from connecting to", "was not tested"),
-            false => ("The job also connected to", "Effects there were not compared"),
+            true => ("a part of the job was not tested. The audit kept the job from", "add --http PAY_URL."),
+            false => {
+                ("No race was found in the job. The job also connected to", "Effects there were not compared")
+            }
         };
-        let start = format!("No race was found in the job. {start}");
-        assert_says(card["conclusion"].as_str().unwrap(), &[&start, &other.address(), limit]);
+        assert_says(card["conclusion"].as_str().unwrap(), &[start, &other.address(), limit]);
     }
 
-    let mut command = audit(&sandbox, "true", "--isolate");
+    let mut command = audit(&sandbox, "true", "");
     command.args(["--setup", &format!("python3 sockets.py connect {}", other.port)]);
     assert_says(&sandbox.run(command, 5).stdout, &["kept the --setup command from", &other.address()]);
-    let ran =
-        sandbox.run(audit(&sandbox, "python3 sockets.py configured PAY_URL", "--isolate --http PAY_URL"), 5);
+    let ran = sandbox.run(audit(&sandbox, "python3 sockets.py configured PAY_URL", "--http PAY_URL"), 5);
     assert_says(&ran.stdout, &["--http replaces PAY_URL, so check"]);
     assert_eq!(other.connections(), 0);
 }
@@ -280,13 +321,13 @@ fn real_jobs_reach_another_address_only_if_not_isolated_and_the_verdict_names_it
 #[ignore = "needs seccomp, Python and Redis: .ci/full runs it"]
 fn real_jobs_that_are_isolated_keep_their_own_sockets_and_send_no_datagram() {
     let sandbox = sandbox("datagrams");
-    let card = sandbox.json(audit(&sandbox, "python3 sockets.py own", "--isolate"), 0);
+    let card = sandbox.json(audit(&sandbox, "python3 sockets.py own", ""), 0);
     assert_eq!((&card["connections_watched"], &card["other_addresses"]), (&json!(true), &json!([])));
 
     let other = UdpSocket::bind("127.0.0.1:0").unwrap();
     other.set_nonblocking(true).unwrap();
     let address = other.local_addr().unwrap();
-    for (flags, is_received) in [("--isolate", false), ("", true)] {
+    for (flags, is_received) in [("", false), ("--no-isolate", true)] {
         let card = sandbox
             .json(audit(&sandbox, &format!("python3 sockets.py datagrams {}", address.port()), flags), 0);
         assert_eq!(other.recv(&mut [0]).is_ok(), is_received);
@@ -302,26 +343,9 @@ fn real_jobs_that_are_isolated_keep_their_own_sockets_and_send_no_datagram() {
 #[ignore = "needs Linux 5.19, Python and Redis: .ci/full runs it"]
 fn real_jobs_are_not_interrupted_while_another_connection_is_decided() {
     let sandbox = sandbox("signals");
-    let mut command = audit(&sandbox, "python3 sockets.py own", "--isolate");
+    let mut command = audit(&sandbox, "python3 sockets.py own", "");
     command.args(["--setup", "python3 sockets.py interrupted & python3 sockets.py interrupted && wait $!"]);
     sandbox.run(command, 0);
-}
-
-#[test]
-#[ignore = "needs seccomp, Python and Redis: .ci/full runs it"]
-fn real_jobs_wait_for_the_consent_of_a_user_at_a_terminal() {
-    let (sandbox, other) = (sandbox("terminal"), Bystander::new());
-    let command = audit(&sandbox, &format!("python3 sockets.py tolerant {}", other.port), "--color never");
-    for (reply, code, expected) in [
-        ("", 0, "The audit kept the job from"),
-        ("\u{3}", 130, "interrupted"),
-        ("y", 0, "The job also connected to"),
-    ] {
-        let shown = sandbox.run(through("terminal", &[reply], &command), code).stdout.to_lowercase();
-        assert_says(&shown, &["the job wants to connect to", &expected.to_lowercase()]);
-        assert_eq!(shown.matches("[y/n]").count(), 1, "{shown}");
-        assert_eq!(other.connections() > 0, reply == "y");
-    }
 }
 
 #[test]
@@ -329,31 +353,32 @@ fn real_jobs_wait_for_the_consent_of_a_user_at_a_terminal() {
 fn real_jobs_that_cannot_be_watched_have_their_settings_checked() {
     let (sandbox, other) = (sandbox("unwatched"), Bystander::new());
     let unwatched =
-        |flags| through("unwatchable", &[], &audit(&sandbox, "touch ran; python3 sockets.py own", flags));
+        |flags| through("unwatchable", &audit(&sandbox, "touch ran; python3 sockets.py own", flags));
     assert_says(
-        &sandbox.run(unwatched("--isolate"), 2).stderr,
-        &["--isolate cannot be enforced", "seccomp system call is blocked", "--network none"],
+        &sandbox.run(unwatched(""), 2).stderr,
+        &["cannot be watched here", "seccomp system call is blocked", "add --no-isolate"],
     );
+    let unwatched = || unwatched("--no-isolate");
     // An audit's job already has a listener.
-    let nested = format!("'{}' audit --job true --isolate", env!("CARGO_BIN_EXE_fencepost"));
-    assert_says(&sandbox.run(audit(&sandbox, &nested, "--isolate"), 5).stdout, &["another seccomp listener"]);
+    let nested = format!("'{}' audit --job true", env!("CARGO_BIN_EXE_fencepost"));
+    assert_says(&sandbox.run(audit(&sandbox, &nested, ""), 5).stdout, &["another seccomp listener"]);
 
     let url = format!("mysql://{}/app", other.address());
-    let mut command = unwatched("");
+    let mut command = unwatched();
     command.env("LEDGER_URL", &url);
     let ran = sandbox.run(command, 5);
     assert_says(&ran.stdout, &[&format!("LEDGER_URL in your environment names {}", other.address())]);
     fs::write(sandbox.path(".env.local"), format!("DATABASE_URL={url}\n")).unwrap();
-    assert_says(&sandbox.run(unwatched(""), 5).stdout, &["DATABASE_URL in .env.local names"]);
-    assert!(!sandbox.path("ran").exists());
+    assert_says(&sandbox.run(unwatched(), 5).stdout, &["DATABASE_URL in .env.local names"]);
 
     // Neither a template nor a variable that the audit replaces can lead the job anywhere.
     fs::rename(sandbox.path(".env.local"), sandbox.path(".env.example")).unwrap();
-    let mut command = unwatched("");
+    let mut command = unwatched();
     command.env("DATABASE_URL", &url);
     let ran = sandbox.run(command, 0);
-    assert!(ran.stderr.starts_with("warning: The job's connections cannot be watched"), "{}", ran.stderr);
-    assert_says(&ran.stdout, &["No race was found in the job. The job's connections cannot be watched"]);
+    assert!(ran.stderr.starts_with("warning: The job cannot be watched"), "{}", ran.stderr);
+    assert_says(&ran.stdout, &["No race was found in the job. The job cannot be watched"]);
+    assert!(!sandbox.path("ran").exists(), "the job runs in a copy of its directory all the same");
 }
 
 #[test]

@@ -17,8 +17,7 @@ pub(super) fn audit(sandbox: &Sandbox, job: &str, flags: &str) -> Command {
 
 pub(super) fn audit_with_fixes(sandbox: &Sandbox, job: &str, flags: &str) -> Command {
     let mut command = sandbox.command(&format!("audit {flags}"));
-    // Each of the many processes would otherwise compile its imports, or write into the source tree.
-    command.env("PYTHONPYCACHEPREFIX", concat!(env!("CARGO_TARGET_TMPDIR"), "/pycache"));
+    // Each of the many processes would otherwise compile its imports.
     command.args(["--job", job]).env_remove("PYTHONDONTWRITEBYTECODE");
     command
 }
@@ -94,8 +93,7 @@ fn bad_settings_are_refused_before_anything_runs() {
 #[test]
 fn the_example_file_is_what_print_writes() {
     let sandbox = Sandbox::new("job-print");
-    let ran = sandbox
-        .run(audit_with_fixes(&sandbox, "python3 broken.py", "--schema schema.sql --isolate --print"), 0);
+    let ran = sandbox.run(audit_with_fixes(&sandbox, "python3 broken.py", "--schema schema.sql --print"), 0);
     assert_eq!(ran.stdout, include_str!("../../../examples/job/broken.toml"));
 }
 

@@ -99,8 +99,7 @@ fn real_calls_that_differ_only_in_the_token_of_their_path_are_masked_but_not_con
                   server.incr('count')";
     fs::write(sandbox.path("alert.py"), script).unwrap();
     let job = "python3 alert.py https://chat.example/hooks/planted-Zr9Kq7Wm2Ny3Hs8Tx4Vb6";
-    let ran =
-        sandbox.run(audit(&sandbox, job, &format!("--http CHAT_URL --verbose {FORMATS}")), 1);
+    let ran = sandbox.run(audit(&sandbox, job, &format!("--http CHAT_URL --verbose {FORMATS}")), 1);
     assert_says(&ran.stdout, &["POST /bot12:***/send", "First set TOKEN to"]);
     outputs(&sandbox, ran, &FILES);
 }

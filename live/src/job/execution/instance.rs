@@ -10,6 +10,7 @@ use fencepost_scenarios::internal::job::Trigger;
 
 use super::client::send_request;
 use crate::job::guard::Guard;
+use crate::job::guard::workspace::set_temporary_directory;
 use crate::process::{Context, Directory, Process, Result, background, kill_marked};
 use crate::proxy::connect;
 use crate::server::Port;
@@ -37,10 +38,8 @@ impl Host {
     pub(crate) fn spawn(name: &'static str, mut command: Command, guard: &Guard) -> Result<Host> {
         let (directory, port) =
             (Directory::new().context("create a directory")?, Port::reserve().context("find a port")?);
-        command
-            .env("TMPDIR", directory.path())
-            .env(MARK, directory.path())
-            .env("PORT", port.number.to_string());
+        set_temporary_directory(&mut command, directory.path());
+        command.env(MARK, directory.path()).env("PORT", port.number.to_string());
         guard.admit_port(port.number);
         Ok(Host { process: guard.spawn(name, command, None)?, port, directory })
     }

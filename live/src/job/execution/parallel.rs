@@ -1,4 +1,4 @@
-//! Runs trials side by side, each on a *lane*: a thread with its own servers and services.
+//! Runs trials side by side, each on a *lane*: a thread with its own servers, services and files.
 //!
 //! The search is sequential, and asks for one trial at a time. It also announces those that are likely to
 //! follow. The lanes start on these, so that the result is often ready when the search asks for it. Serial
@@ -139,7 +139,8 @@ impl<'a> Testbed<'a> {
     ) -> T {
         // Half of a trial is spent waiting, so there is work for one more than there are processors.
         let default = || thread::available_parallelism().map_or(1, |count| DEFAULT_MAX.min(count.get() + 1));
-        let lane_count = if is_single { 0 } else { self.job.parallel.unwrap_or_else(default) - 1 };
+        let wanted = if is_single { 0 } else { self.job.parallel.unwrap_or_else(default) - 1 };
+        let lane_count = if wanted > 0 && self.guard.admits_lanes() { wanted } else { 0 };
         loop {
             let was_selective = self.servers.tables.as_ref().is_some_and(|tables| !tables.watch.has_failed);
             let blueprint = (lane_count > 0).then(|| self.blueprint()).transpose();
@@ -186,12 +187,10 @@ impl<'a> Testbed<'a> {
 
 /// Starts a copy of the testbed, and runs announced experiments on it until the search is over.
 fn run_lane(blueprint: &Blueprint<'_>, shared: &Shared) -> LaneReport {
-    // A question about an address halts the first testbed too, which then asks it.
     let operator = Operator {
         stop: &shared.is_over,
         stage: &|_| {},
         progress: &|_, _| {},
-        ask: &|_| false,
         warn: &|_| {},
         announce: &|_, _| {},
     };

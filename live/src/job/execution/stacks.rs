@@ -20,8 +20,10 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
-use std::{env, fs, io};
+use std::{fs, io};
 
+use crate::job::guard::without_views;
+use crate::job::guard::workspace::variable_of;
 use crate::job::record::exchange::RequestId;
 use crate::job::record::stack::{Frame, Samples, Stack};
 use crate::process::{self, Directory, Process, Signal, entries, os, poll};
@@ -85,7 +87,7 @@ impl Sampler {
     pub(crate) fn prepare(&self, command: &mut Command) {
         let root = self.directory.path();
         let mut prepend = |name: &str, value: OsString, separator: &str| {
-            let inherited = env::var_os(name).filter(|inherited| !inherited.is_empty());
+            let inherited = variable_of(command, name).filter(|inherited| !inherited.is_empty());
             command.env(name, Vec::from_iter([value].into_iter().chain(inherited)).join(separator.as_ref()));
         };
         prepend("PYTHONPATH", root.into(), ":");
@@ -97,9 +99,9 @@ impl Sampler {
             command.env("FENCEPOST_PHP", php);
         }
         // An empty entry stands for PHP's own directory of settings, and the last setting wins.
-        let scanned = [env::var_os("PHP_INI_SCAN_DIR").unwrap_or_default(), root.into()];
+        let scanned = [variable_of(command, "PHP_INI_SCAN_DIR").unwrap_or_default(), root.into()];
         command.env("PHP_INI_SCAN_DIR", scanned.join(":".as_ref()));
-        // The inherited level could be `crash`, which leaves a core dump.
+        // The inherited level could be `none`, which prints no stacks.
         command.env("GOTRACEBACK", "all").env("FENCEPOST_STACKS", root);
     }
 
@@ -165,6 +167,9 @@ impl Sampler {
                 stacks.extend(answer.split("\n\n").map(|rows| rows.lines().filter_map(frame_of).collect()));
             }
             stacks.retain(|stack| !stack.is_empty());
+            for Frame { file, .. } in stacks.iter_mut().flatten() {
+                *file = without_views(&file.to_string_lossy()).into();
+            }
             samples.extend((!stacks.is_empty()).then_some((request, stacks)));
         }
         samples

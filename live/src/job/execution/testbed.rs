@@ -1,7 +1,7 @@
 //! The servers and services of an audit, which it returns to their prepared state before each run.
 //!
 //! The *prepared data* is the result of `--schema`, `--setup`, the start of the services and `--prepare`, in
-//! that order. It is saved once and restored before each run, so that all runs can be compared. After a run
+//! that order, including the files that they write. It is saved once and restored before each run, so that all runs can be compared. After a run
 //! that changes the schema, the whole preparation runs again.
 //!
 //! The [`Testbed`] also starts every process of the job, with variables that lead to the proxies of one
@@ -24,8 +24,8 @@ use super::instance::Host;
 use super::placeholder::Identity;
 use super::stacks::Sampler;
 use crate::Error;
-use crate::adapter::shell;
 use crate::job::guard::Guard;
+use crate::job::guard::workspace::Workspace;
 use crate::job::operator::Operator;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::mask::Mask;
@@ -64,6 +64,7 @@ pub(crate) struct Testbed<'a> {
     /// The running service of each client that has one. Declared before the servers, so that it ends first.
     services: [Option<Rc<Host>>; CLIENTS],
     pub(crate) servers: Servers,
+    workspace: Workspace<'a>,
     pub(crate) mask: Mask,
     pub(crate) pace: Pace,
     /// Whether the job has notified a channel whose name is computed, so that its messages are unknown.
@@ -93,7 +94,7 @@ pub(crate) struct Testbed<'a> {
     /// The taker of stacks, during the runs that find the source lines of a failure.
     pub(super) sampler: Option<Sampler>,
     pub(crate) operator: &'a Operator<'a>,
-    guard: &'a Guard,
+    pub(super) guard: &'a Guard,
 }
 
 impl<'a> Testbed<'a> {
@@ -105,7 +106,7 @@ impl<'a> Testbed<'a> {
         operator: &'a Operator<'a>,
         secrets: &'a mut Secrets,
     ) -> Result<Testbed<'a>, Error> {
-        Ok(Testbed::on(Servers::start(job)?, job, schemas, guard, operator, secrets))
+        Testbed::on(Servers::start(job, guard)?, job, schemas, guard, operator, secrets)
     }
 
     fn on(
@@ -115,12 +116,13 @@ impl<'a> Testbed<'a> {
         guard: &'a Guard,
         operator: &'a Operator<'a>,
         secrets: &'a mut Secrets,
-    ) -> Testbed<'a> {
+    ) -> Result<Testbed<'a>, Error> {
         let testbed = Testbed {
             job,
             schemas,
             services: Default::default(),
             servers,
+            workspace: Workspace::new(guard)?,
             mask: Mask::new(),
             pace: Pace {
                 quiet: Duration::ZERO,
@@ -144,10 +146,10 @@ impl<'a> Testbed<'a> {
             operator,
             guard,
         };
-        for port in testbed.servers.ports.iter().flatten() {
+        for port in testbed.servers.ports.iter().flatten().chain(&testbed.servers.direct_ports()) {
             guard.admit_port(*port);
         }
-        testbed
+        Ok(testbed)
     }
 
     /// Prepares the data, and learns its secrets even if that fails, because the error can quote them.
@@ -183,7 +185,21 @@ impl<'a> Testbed<'a> {
         }
         self.serial(missing.as_ref().unwrap_or(&first_runs), Purpose::Compare).map_err(Abort::into_error)?;
         self.first_runs = Some((first_runs, self.is_equal));
+        self.save()
+    }
+
+    /// Makes the current data and files the prepared ones.
+    fn save(&mut self) -> Result<(), Error> {
+        self.check_paths();
+        self.workspace.save()?;
         Ok(self.servers.save()?)
+    }
+
+    /// Rules out lanes if the job sends its own paths to the servers. Their data would differ from the serial runs'.
+    fn check_paths(&self) {
+        if self.servers.gate.log().has_named_view {
+            self.guard.forbid_lanes();
+        }
     }
 
     /// Returns to the data that the user has prepared, if that of earlier runs has been added.
@@ -231,11 +247,7 @@ impl<'a> Testbed<'a> {
 
     /// Starts a shell command whose requests are neither held nor recorded.
     pub(crate) fn spawn_past_gate(&self, name: &'static str, line: &str) -> Result<Host, Error> {
-        let ports = self.servers.direct_ports();
-        for port in &ports {
-            self.guard.admit_port(*port);
-        }
-        self.spawn_with(name, line, &ports)
+        self.spawn_with(name, line, &self.servers.direct_ports())
     }
 
     /// Prepares to receive the notifications of a request, which PostgreSQL sends only to those who listen.
@@ -251,8 +263,7 @@ impl<'a> Testbed<'a> {
     }
 
     fn spawn_with(&self, name: &'static str, line: &str, ports: &[u16]) -> Result<Host, Error> {
-        let mut command = shell(line);
-        command.current_dir(self.job.directory());
+        let mut command = self.workspace.command(line);
         set_variables(
             &mut command,
             self.job,
@@ -265,7 +276,7 @@ impl<'a> Testbed<'a> {
         Ok(Host::spawn(name, command, self.guard)?)
     }
 
-    /// Returns `true` if the user has interrupted the audit, the guard has halted it at a connection, or the
+    /// Returns `true` if the user has interrupted the audit, the guard has halted it, or the
     /// budget has ended.
     pub(crate) fn is_stopped(&self) -> bool {
         self.operator.stop.load(Ordering::Relaxed) || self.guard.is_halted() || self.is_out_of_budget()
@@ -287,6 +298,7 @@ impl<'a> Testbed<'a> {
     fn load_schemas(&mut self) -> Result<(), Error> {
         self.services = Default::default();
         self.servers.end_sessions(None);
+        self.workspace.start_over()?;
         self.guard.set_actor(Actor::Schema);
         Ok(self.servers.load(self.schemas, self.guard)?)
     }
@@ -306,16 +318,12 @@ impl<'a> Testbed<'a> {
         self.start_services()?;
         self.prepare_service()?;
         self.add_constraint()?;
-        Ok(self.servers.save()?)
+        self.save()
     }
 
     /// Returns to the prepared data, with every service running. For a warm-up, sequences skip some IDs, and
     /// all tables are read.
     pub(crate) fn reset(&mut self, is_warm_up: bool) -> Result<(), Error> {
-        // The audit starts again once the user has answered, so further runs would be wasted.
-        if !self.guard.questions().is_empty() {
-            return Err(Error::Interrupted);
-        }
         // A lock that outlasts a run is held by a service's connection, and would block the next run.
         if self.pace.restarts_services || !self.servers.session_locks()?.is_empty() {
             self.services = Default::default();
@@ -324,10 +332,15 @@ impl<'a> Testbed<'a> {
         if self.services.iter().all(Option::is_none) {
             self.servers.end_sessions(None);
         }
-        self.start_services()?;
+        self.check_paths();
+        self.workspace.restore()?;
+        // A service needs the files that it makes at its start for as long as it runs.
+        if self.start_services()? {
+            self.workspace.save()?;
+        }
         // Restoring rows cannot undo a change to the schema.
         if !self.servers.restore()? {
-            // The setup may write files, which the instances on other servers are using.
+            // The setup could yield other IDs and tokens than those that the first testbed has.
             if self.is_copy {
                 return Err(Error::Refused("the job changes its schema".to_owned()));
             }

@@ -72,12 +72,49 @@ pub(super) fn foreign_database(
     obstacle(problem, &advice.join(" "))
 }
 
+/// Reports a refused connection from one of the audit's own servers to another.
+pub(super) fn foreign_server(own: Database, contact: &Contact) -> Obstacle {
+    obstacle(
+        format!(
+            "The audit's own {own} tried to connect to a server that the audit did not start: {contact}. The audit \
+             refused the connection and stopped."
+        ),
+        "A foreign table, dblink, a subscription or replication leads there. Leave it out of the prepared data, or \
+         replace it by an ordinary table. No flag permits such a connection.",
+    )
+}
+
+/// Reports a write outside the job's view, after the job had begun its work.
+pub(super) fn refused_write(path: &str) -> Obstacle {
+    obstacle(
+        format!(
+            "The job tried to change {path}, which is outside its private copy of your files. The audit refused \
+             that and stopped."
+        ),
+        &format!(
+            "Have the job use a relative path, $HOME or $TMPDIR. If every run may really change it, add \
+             --allow-write {}.",
+            quoted(path)
+        ),
+    )
+}
+
+/// Reports a signal to a process of the user's.
+pub(super) fn refused_signal(target: u32, program: &str) -> Obstacle {
+    obstacle(
+        format!(
+            "The job tried to send a signal to process {target} ({program}), which the audit did not start. The \
+             audit refused that and stopped."
+        ),
+        "If a PID file in the job's directory names that process, remove it in --setup, which changes only a copy.",
+    )
+}
+
 /// Reports the databases that the settings name, on a system where connections cannot be watched.
 pub(super) fn named_databases(targets: &[Target]) -> Obstacle {
     let mut named = Vec::new();
     for setting in targets.chunk_by(|one, next| one.origin() == next.origin()) {
-        // An address that was read from a URL's login may be part of a password, and must not be printed.
-        let public = setting.iter().filter(|target| !target.is_in_login);
+        let public = setting.iter().filter(|target| !target.may_be_secret);
         let addresses: Vec<String> = public.map(|target| target.address.to_string()).collect();
         let addresses = if addresses.is_empty() { "a database".to_owned() } else { addresses.join(" and ") };
         named.push(format!("{} names {addresses}", setting[0].origin()));
@@ -92,7 +129,7 @@ pub(super) fn named_databases(targets: &[Target]) -> Obstacle {
 pub(super) fn unreadable(program: &str, reason: &str) -> Obstacle {
     obstacle(
         format!(
-            "The audit cannot see which addresses {program} opens, because {reason}. It refused the call."
+            "The audit cannot see which addresses and files {program} opens, because {reason}. It refused the call."
         ),
         "Run the job as the same user as Fencepost, and as a 64-bit program.",
     )

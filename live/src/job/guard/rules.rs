@@ -6,8 +6,8 @@
 //!   run.
 //! - A Redis, PostgreSQL or MySQL server, such as `10.0.3.7:5432`, is refused and stops the audit, because it
 //!   may hold real data.
-//! - Any other address, such as `203.0.113.9:443`, is admitted if the user has allowed it. Otherwise
-//!   [`Unlisted`] decides.
+//! - Any other address, such as `203.0.113.9:443`, is refused, unless the user has allowed it or has turned
+//!   isolation off.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -41,22 +41,18 @@ const NAME_SERVICES: [&str; 8] = [
     "/run/systemd/machine/",
     "/var/lib/sss/pipes/",
 ];
+/// The TCP ports of syslog, Graphite, StatsD, Datadog's agent and OpenTelemetry.
+const TELEMETRY_PORTS: [u16; 9] = [514, 601, 6514, 2003, 2004, 8125, 8126, 4317, 4318];
+/// The starts of the paths of the system log's sockets.
+const SYSTEM_LOGS: [&str; 2] = ["/dev/log", "/run/systemd/journal/"];
 /// The most addresses that are recorded. The audit stops at the next one, because the verdict must name every
 /// outside address.
 pub(super) const CONTACTS_MAX: usize = 200;
 /// The most variables that the report names for one address, which keeps its sentence short.
 const VARIABLES_SHOWN: usize = 3;
 
-/// The treatment of an address that no rule covers.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Unlisted {
-    /// Admits it. This is for a script, which has no user to ask.
-    Admit,
-    /// Refuses it until the user decides. This is for a terminal.
-    Ask,
-    /// Refuses it, as `--isolate` demands.
-    Refuse,
-}
+/// Whether a call may proceed, or the reason why it may not and the audit must stop.
+type Decision = Result<bool, Box<Obstacle>>;
 
 /// An outside address that the job has tried.
 struct Entry {
@@ -64,8 +60,6 @@ struct Entry {
     usage: Usage,
     /// The address as the report shows it, with the decision about it.
     contact: Contact,
-    /// Whether the user has yet to be asked about it.
-    is_undecided: bool,
 }
 
 /// The guard's knowledge of the job, and its decisions so far.
@@ -75,74 +69,55 @@ pub(super) struct Rules {
     directory: PathBuf,
     /// The variables of `--http`.
     endpoints: Vec<String>,
-    unlisted: Unlisted,
-    /// The addresses of `--allow-address`, and those that the user has allowed when asked.
+    is_isolated: bool,
+    /// The addresses of `--allow-address`.
     allowed: Vec<AddressPattern>,
-    /// The addresses that the user has refused when asked.
-    declined: Vec<AddressPattern>,
     /// The ports on `localhost` that the audit has opened or reserved.
     pub(super) own_ports: BTreeSet<u16>,
     /// The sockets that the job has bound, by inode.
     pub(super) own_sockets: BTreeMap<u64, Address>,
-    /// The program to which new connections are attributed.
-    pub(super) actor: Actor,
-    /// The reason why the audit must stop. Once it is set, no outside address is admitted.
-    pub(super) obstacle: Option<Obstacle>,
     entries: Vec<Entry>,
 }
 
 impl Rules {
-    pub(super) fn new(job: &Job, settings: Settings, unlisted: Unlisted) -> Rules {
+    pub(super) fn new(job: &Job, settings: Settings) -> Rules {
         Rules {
             settings,
             directory: job.directory(),
             endpoints: job.endpoints.clone(),
-            unlisted,
+            is_isolated: job.is_isolated(),
             allowed: job.allowed_addresses.clone(),
-            declined: Vec::new(),
             own_ports: BTreeSet::new(),
             own_sockets: BTreeMap::new(),
-            actor: Actor::Job,
-            obstacle: None,
             entries: Vec::new(),
         }
     }
 
-    /// Returns `true` if the current run must end, because of an obstacle or a question for the user.
-    ///
-    /// A question about a UDP peer waits for the end of the run, which shows whether that was only a name
-    /// lookup.
-    pub(super) fn is_halted(&self) -> bool {
-        self.obstacle.is_some()
-            || self.entries.iter().any(|entry| entry.is_undecided && entry.usage != Usage::DatagramPeer)
+    pub(super) fn is_own_port(&self, address: &Address) -> bool {
+        matches!(address, Address::Ip(ip) if is_localhost(ip.ip()) && self.own_ports.contains(&ip.port()))
     }
 
-    /// Returns `true` if the call may proceed.
-    pub(super) fn admits(&mut self, attempt: &Attempt) -> bool {
+    /// Decides about any address other than the audit's own ports.
+    pub(super) fn admits(&mut self, attempt: &Attempt, actor: Actor) -> Decision {
         let Attempt { address, usage, .. } = attempt;
-        if matches!(address, Address::Ip(ip) if is_localhost(ip.ip()) && self.own_ports.contains(&ip.port()))
-        {
-            return true;
-        }
         // An address has one entry for UDP and one for connections.
         let earlier = self.entries.iter().position(|entry| {
             entry.address == *address && entry.contact.is_udp == (*usage != Usage::Connection)
         });
-        // A peer to which a datagram is sent was no mere name lookup, so `shown` must not hide it.
+        // A peer to which a datagram is sent was no mere name lookup, so `contacts` must not hide it.
         if let Some(index) = earlier.filter(|_| *usage == Usage::Datagram) {
             self.entries[index].usage = Usage::Datagram;
         }
-        // An address that was admitted before stays admitted until the audit must stop.
         if earlier.is_some_and(|index| self.entries[index].contact.access != Access::Refused) {
-            return self.obstacle.is_none();
+            return Ok(true);
         }
         if is_name_lookup(attempt) || self.is_own(attempt) {
             // An earlier refusal means only that the job was waiting for its own server to start.
             self.entries.retain(|entry| entry.address != *address);
-            return true;
+            return Ok(true);
         }
         // An address that was refused before stays refused.
-        earlier.is_none() && self.obstacle.is_none() && self.admits_new(attempt)
+        Ok(earlier.is_none() && self.admits_new(attempt, actor)?)
     }
 
     /// Returns `true` if every socket that can receive the attempt is one that the job has bound itself.
@@ -162,9 +137,8 @@ impl Rules {
         }
     }
 
-    /// Decides about an address that has no entry yet, and records it. Returns `true` if the call may
-    /// proceed.
-    fn admits_new(&mut self, attempt: &Attempt) -> bool {
+    /// Decides about an address that has no entry yet, and records it.
+    fn admits_new(&mut self, attempt: &Attempt, actor: Actor) -> Decision {
         let Attempt { address, usage, .. } = attempt;
         // Libraries try optional sockets, and the call fails in any case if the file is missing. A database's
         // socket is no such exception: it shows that the job is looking for another server.
@@ -173,45 +147,39 @@ impl Rules {
         if matches!(address, Address::Unix(path) if is_missing(path))
             && Database::usually_at(address).is_none()
         {
-            return true;
+            return Ok(true);
         }
-        let is_listed =
-            |patterns: &[AddressPattern]| patterns.iter().any(|pattern| self.matches(pattern, address));
-        let access = match self.unlisted {
-            _ if is_listed(&self.allowed) => Access::Allowed,
-            Unlisted::Admit => Access::Unchecked,
-            Unlisted::Ask | Unlisted::Refuse => Access::Refused,
+        let access = match self.allowed.iter().any(|pattern| self.matches(pattern, address)) {
+            true => Access::Allowed,
+            false if self.is_isolated => Access::Refused,
+            false => Access::Unchecked,
         };
-        let is_undecided =
-            access == Access::Refused && self.unlisted == Unlisted::Ask && !is_listed(&self.declined);
         let targets = self.targets(attempt);
-        let contact = self.contact(attempt, &targets, access);
+        let contact = self.contact(attempt, &targets, actor, access);
         if let Some(database) = database(attempt, &targets, access) {
-            let withheld = self.withheld_variable(attempt.caller, database, &targets);
-            let withheld = withheld.map(|variable| (program_of(attempt.caller), variable));
-            self.obstacle = Some(obstacles::foreign_database(&contact, database, &targets, withheld));
             // The obstacle names the address, so its name lookup is not reported again.
             self.entries.retain(|entry| {
                 entry.usage != Usage::DatagramPeer || port_of(&entry.address) != port_of(address)
             });
-        } else if self.entries.len() == CONTACTS_MAX {
-            self.obstacle = Some(obstacles::too_many_addresses(CONTACTS_MAX));
-        } else {
-            self.entries.push(Entry { address: address.clone(), usage: *usage, contact, is_undecided });
+            let program = program_of(attempt.caller);
+            if let Some(own) = Database::of_server(&program) {
+                return Err(obstacles::foreign_server(own, &contact).into());
+            }
+            // The `psql` that loads a schema does not get the job's variables.
+            let withheld = Rules::withheld_variable(attempt.caller, database, &targets);
+            let withheld = withheld.filter(|_| actor != Actor::Schema).map(|variable| (program, variable));
+            return Err(obstacles::foreign_database(&contact, database, &targets, withheld).into());
         }
-        self.obstacle.is_none() && access != Access::Refused
+        if self.entries.len() == CONTACTS_MAX {
+            return Err(obstacles::too_many_addresses(CONTACTS_MAX).into());
+        }
+        self.entries.push(Entry { address: address.clone(), usage: *usage, contact });
+        Ok(access != Access::Refused)
     }
 
     /// Returns a variable that would have led the caller to the audit's server, but has not reached it.
-    fn withheld_variable<'t>(
-        &self,
-        caller: u32,
-        database: Database,
-        targets: &'t [Target],
-    ) -> Option<&'t str> {
-        // The `psql` that loads a schema does not get the job's variables.
-        let environ =
-            fs::read(format!("/proc/{caller}/environ")).ok().filter(|_| self.actor != Actor::Schema)?;
+    fn withheld_variable(caller: u32, database: Database, targets: &[Target]) -> Option<&str> {
+        let environ = fs::read(format!("/proc/{caller}/environ")).ok()?;
         let used = targets.iter().map(|target| target.variable.as_str()).filter(|name| is_always_set(name));
         used.chain([database.audit_variable()]).find(|name| lacks_variable(&environ, name))
     }
@@ -220,7 +188,7 @@ impl Rules {
     /// host.
     fn targets(&self, Attempt { caller, address, .. }: &Attempt) -> Vec<Target> {
         let mut targets = targets::of(&self.settings.with_process(*caller));
-        targets.retain(|target| self.matches(&target.address, address));
+        targets.retain(|target| target.may_be_resolved() && self.matches(&target.address, address));
         // Many unrelated servers share `localhost`, so `DB_HOST=localhost` says nothing about a port that no
         // database usually has.
         let is_shared_host = matches!(address, Address::Ip(ip) if is_localhost(ip.ip()));
@@ -231,7 +199,7 @@ impl Rules {
     }
 
     /// Describes an attempt for the report, with the host name and the variables that led to it.
-    fn contact(&self, attempt: &Attempt, targets: &[Target], access: Access) -> Contact {
+    fn contact(&self, attempt: &Attempt, targets: &[Target], actor: Actor, access: Access) -> Contact {
         let mut seen = BTreeSet::new();
         let distinct = targets.iter().filter(|target| seen.insert(&target.variable));
         let mut hosts = targets.iter().map(|target| &target.address).filter(|pattern| !pattern.is_socket());
@@ -245,7 +213,12 @@ impl Rules {
             sources: distinct.take(VARIABLES_SHOWN).map(Target::origin).collect(),
             is_udp: attempt.usage != Usage::Connection,
             endpoint: self.endpoints.iter().find(is_bypassed).cloned(),
-            actor: self.actor,
+            http_variable: targets
+                .iter()
+                .find(|target| target.is_http && !target.variable.is_empty())
+                .map(|target| target.variable.clone()),
+            is_telemetry: is_telemetry(attempt),
+            actor,
             access,
         }
     }
@@ -271,59 +244,29 @@ impl Rules {
         }
     }
 
-    /// Stops the audit, because the address in a process's call could not be read and might be a database.
-    pub(super) fn record_unreadable(&mut self, caller: u32, reason: &str) {
-        self.obstacle.get_or_insert(obstacles::unreadable(&program_of(caller), reason));
-    }
-
-    /// Stops the audit if any setting names a database. This is for systems on which connections cannot be
+    /// Returns an obstacle if any setting names a database. This is for systems on which connections cannot be
     /// watched, where nothing else would keep the job from that server.
-    pub(super) fn check_settings(&mut self) {
+    pub(super) fn named_databases(&self) -> Option<Obstacle> {
         let mut targets = targets::of(&self.settings);
         // A file can override the audit's variables, whereas the inherited values are gone.
         targets.retain(|target| {
             target.database.is_some() && !(target.source == Source::Environment && target.is_replaced)
         });
-        self.obstacle = (!targets.is_empty()).then(|| obstacles::named_databases(&targets));
+        (!targets.is_empty()).then(|| obstacles::named_databases(&targets))
     }
 
-    /// Returns the entries that the user sees.
+    /// Returns the addresses that the user sees.
     ///
     /// It leaves out a UDP peer with the port of a connection: the C library has only sorted the addresses of
     /// a name.
-    fn shown(&self) -> impl Iterator<Item = &Entry> {
-        self.entries.iter().filter(move |entry| {
+    pub(super) fn contacts(&self) -> Vec<Contact> {
+        let is_shown = |entry: &&Entry| {
             let is_its_connection = |other: &Entry| {
                 other.usage == Usage::Connection && port_of(&other.address) == port_of(&entry.address)
             };
             entry.usage != Usage::DatagramPeer || !self.entries.iter().any(is_its_connection)
-        })
-    }
-
-    pub(super) fn contacts(&self) -> Vec<Contact> {
-        self.shown().map(|entry| entry.contact.clone()).collect()
-    }
-
-    pub(super) fn questions(&self) -> Vec<Contact> {
-        self.shown().filter(|entry| entry.is_undecided).map(|entry| entry.contact.clone()).collect()
-    }
-
-    /// Applies the user's decision to every address of the host, if its name is known.
-    pub(super) fn decide(&mut self, question: &Contact, is_allowed: bool) {
-        let patterns: Vec<AddressPattern> =
-            [&question.pattern(), &question.address].into_iter().flat_map(|text| text.parse()).collect();
-        let access = if is_allowed { Access::Allowed } else { Access::Refused };
-        let mut entries = std::mem::take(&mut self.entries);
-        for entry in entries.iter_mut().filter(|entry| entry.is_undecided) {
-            if entry.contact == *question
-                || patterns.iter().any(|pattern| self.matches(pattern, &entry.address))
-            {
-                (entry.is_undecided, entry.contact.access) = (false, access);
-            }
-        }
-        self.entries = entries;
-        let list = if is_allowed { &mut self.allowed } else { &mut self.declined };
-        list.extend(patterns);
+        };
+        self.entries.iter().filter(is_shown).map(|entry| entry.contact.clone()).collect()
     }
 }
 
@@ -344,18 +287,32 @@ fn database(attempt: &Attempt, targets: &[Target], access: Access) -> Option<Dat
     certain
         .or(Database::usually_at(&attempt.address))
         .or_else(|| Database::listening_at(&attempt.address))
+        // The audit's own database connects only to another, for a foreign table or a subscription.
+        .or_else(|| Database::of_server(&program_of(attempt.caller)))
         // A client can also open a local socket, such as that of the system's log.
         .or_else(|| port_of(&attempt.address).and_then(|_| Database::of_client(&program_of(attempt.caller))))
         .or(likely.then_some(Database::Unknown))
 }
 
 /// Returns the name of the program that a thread runs.
-fn program_of(caller: u32) -> String {
+pub(super) fn program_of(caller: u32) -> String {
     sockets::program(Path::new(&format!("/proc/{caller}")))
 }
 
 fn port_of(address: &Address) -> Option<u16> {
     if let Address::Ip(address) = address { Some(address.port()) } else { None }
+}
+
+/// Returns `true` for datagrams, and for the usual addresses of metrics and logs. No job waits for a response there.
+fn is_telemetry(attempt: &Attempt) -> bool {
+    match &attempt.address {
+        Address::Ip(address) => {
+            attempt.usage != Usage::Connection || TELEMETRY_PORTS.contains(&address.port())
+        }
+        Address::Unix(path) => {
+            SYSTEM_LOGS.iter().any(|log| path.starts_with(log)) || sockets::is_unix_datagram(attempt.socket)
+        }
+    }
 }
 
 /// Returns `true` if the attempt is part of looking up a host or a user.

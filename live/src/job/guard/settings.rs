@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use fencepost_scenarios::internal::job::Job;
 
+use super::view::without_views;
 use crate::intercept::sockets::program;
 use crate::job::servers::schema::Schema;
 use crate::job::servers::variables::{HOST, OUTRANKING, is_replaced};
@@ -68,8 +69,7 @@ impl Settings {
             is_replaced(&setting.name, &OUTRANKING) || job.endpoints.contains(&setting.name)
         });
         let mut settings = Settings { all: inherited, directory: directory.clone() };
-        let commands = [&job.command].into_iter().chain(&job.rival).chain(&job.setup).chain(&job.checks);
-        commands.for_each(|command| settings.add_words(command.split_whitespace(), &Source::Command));
+        job.commands().for_each(|command| settings.add_words(command.split_whitespace(), &Source::Command));
         for Schema { path, text, .. } in schemas {
             // `psql` can switch servers with `\c` or `\connect`. Other lines are data, in which an address
             // means nothing.
@@ -86,8 +86,9 @@ impl Settings {
     pub(super) fn with_process(&self, process: u32) -> Settings {
         let mut settings = self.clone();
         let process = PathBuf::from(format!("/proc/{process}"));
-        if let Some(directory) = fs::read_link(process.join("cwd")).ok().filter(|cwd| *cwd != self.directory)
-        {
+        let directory = fs::read_link(process.join("cwd")).ok();
+        let directory = directory.map(|in_view| PathBuf::from(without_views(&in_view.to_string_lossy())));
+        if let Some(directory) = directory.filter(|directory| *directory != self.directory) {
             settings.add_files_near(&directory);
         }
         let source = Source::Process(program(&process));

@@ -124,6 +124,11 @@ impl Database {
         Database::named(program).filter(|_| CLIENTS.contains(&program))
     }
 
+    /// Returns the product that this program serves.
+    pub(super) fn of_server(program: &str) -> Option<Database> {
+        Database::named(program).filter(|_| SERVERS.contains(&program))
+    }
+
     /// Returns the product whose server listens at an address of this machine. Unless a server is seen
     /// to have that address, every program that may be listening there must be one.
     pub(super) fn listening_at(address: &Address) -> Option<Database> {
@@ -156,8 +161,9 @@ pub(super) struct Target {
     pub(super) variable: String,
     pub(super) source: Source,
     pub(super) is_url: bool,
-    /// Whether it comes from a second reading of a URL (see [`in_login`]), and so may be part of a password.
-    pub(super) is_in_login: bool,
+    pub(super) is_http: bool,
+    /// Whether the host may really be a part of a password, which must be neither printed nor looked up.
+    pub(super) may_be_secret: bool,
     /// Whether the audit sets or removes the variable in the job's environment.
     pub(super) is_replaced: bool,
 }
@@ -166,6 +172,14 @@ impl Target {
     /// Returns `true` if it names a port or a socket, and not only a host.
     pub(super) fn is_exact(&self) -> bool {
         self.address.port.is_some() || self.address.is_socket()
+    }
+
+    /// Returns `true` if the host needs no name server, or may be sent to one.
+    pub(super) fn may_be_resolved(&self) -> bool {
+        let AddressPattern { host, .. } = &self.address;
+        // A command is split at each space, even in a password. Its processes show the whole words.
+        let is_public = !self.may_be_secret && self.source != Source::Command;
+        is_public || self.address.is_socket() || host == "localhost" || host.parse::<IpAddr>().is_ok()
     }
 
     /// Returns a phrase such as `DIRECT_URL in .env`.
@@ -193,12 +207,13 @@ pub(super) fn of(settings: &Settings) -> Vec<Target> {
         let Setting { name, value, source } = setting;
         let is_url = value.contains("://");
         let target = |(address, database): Found| Target {
+            may_be_secret: may_be_secret(&address, setting),
             address,
             database,
             variable: name.clone(),
             source: source.clone(),
             is_url,
-            is_in_login: false,
+            is_http: value.starts_with("http://") || value.starts_with("https://"),
             is_replaced: is_replaced(name, &outranking),
         };
         if !is_url {
@@ -208,9 +223,12 @@ pub(super) fn of(settings: &Settings) -> Vec<Target> {
         }
         let mut targets = Vec::new();
         for url in RawUrl::all_in(value) {
-            targets.extend(in_url(name, url.scheme, url.location()).into_iter().map(target));
+            // Drivers disagree about a password with a raw `/` or `?`. In `app:12/ab@db`, some connect to `db` and
+            // others to `app:12`, so the guard must know both.
+            let mut locations = vec![url.location(), url.standard_location()];
+            locations.dedup();
             targets.extend(
-                in_login(name, &url).into_iter().map(|found| Target { is_in_login: true, ..target(found) }),
+                locations.into_iter().flat_map(|location| in_url(name, url.scheme, location)).map(target),
             );
         }
         targets
@@ -266,24 +284,20 @@ fn in_url(variable: &str, scheme: &str, location: &str) -> Vec<Found> {
     listed.chain(in_query.into_iter().filter(|_| database.is_some())).collect()
 }
 
-/// Returns the addresses that a strict driver finds in what others take for a login.
-///
-/// Drivers disagree about a password with a raw `/` or `?`. In `app:12/ab@db`, some connect to `db` and
-/// others to `app:12`, so the guard must know both.
-fn in_login(variable: &str, url: &RawUrl<'_>) -> Vec<Found> {
-    let location = url.standard_location();
-    if location == url.location() {
-        return Vec::new();
-    }
-    let user = url.rest.split(':').next().unwrap_or_default();
-    let mut found = in_url(variable, url.scheme, location);
-    // Each host that is kept may be looked up. For the `ss` of `app:p@ss/word@db`, that would send part of a
-    // password to a name server, so a host must have a port, be the user's name, or need no lookup.
-    found.retain(|(AddressPattern { host, port }, _)| {
-        let has_port = port.is_some_and(|port| location.contains(&format!("{host}:{port}")));
-        has_port || user.ends_with(host) || host == "localhost" || host.parse::<IpAddr>().is_ok()
-    });
-    found
+/// Returns `true` unless a host is named where no reading of the setting could put a password: after its last `@`,
+/// before any key such as `password=`, and not in a variable such as `DB_PASSWORD`.
+fn may_be_secret(address: &AddressPattern, Setting { name, value, .. }: &Setting) -> bool {
+    let after_login = value.rsplit('@').next().unwrap_or_default();
+    let public = pattern!(r"(?i)(?:password|passwd|pwd)\s*=").split(after_login).next().unwrap_or_default();
+    let is_named = pattern!(r"[\w.-]+").find_iter(public).any(|word| word.as_str() == address.host);
+    // A variable that holds only a port stands for `localhost`.
+    let is_implied = address.host == "localhost" || public.contains(&format!("[{}]", address.host));
+    let is_socket = address.is_socket() && public.replace("%2F", "/").contains(&address.host);
+    let is_password =
+        pattern!(r"(?i)(?:pass|password|passwd|passphrase|pwd|secret|token|key)$").is_match(name);
+    // The user's name can recur as that of the database, and the password can begin like a port.
+    let is_in_login = value.contains(&address.to_string()) && !public.contains(&address.to_string());
+    is_password || is_in_login || !(is_named || is_implied || is_socket)
 }
 
 /// Returns the addresses in a connection string of libpq, PDO, .NET or Go: `host=db port=5432`,

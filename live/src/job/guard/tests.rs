@@ -1,8 +1,8 @@
 //! Tests how the guard reads settings and classifies addresses. Nothing here opens a connection.
 
-use fencepost_scenarios::internal::job::Job;
+use fencepost_scenarios::internal::job::{Actor, Job};
 
-use super::rules::{CONTACTS_MAX, Rules, Unlisted};
+use super::rules::{CONTACTS_MAX, Rules};
 use super::settings::{Settings, Source, lacks_variable};
 use super::targets::{self, Database};
 use crate::intercept::{Address, Attempt, Usage};
@@ -30,8 +30,8 @@ fn each_usual_form_of_an_address_is_read() {
         ("A=postgresql+asyncpg://app:p@ss@db/app?owner=a@b", "db:5432 PostgreSQL"),
         ("A=postgres://app:12/ab@db:7001/app", "db:7001 PostgreSQL, app:12 PostgreSQL"),
         ("A=postgres://app:12?ab@db/app?owner=a@b", "db:5432 PostgreSQL, app:12 PostgreSQL"),
-        ("A=postgres://app:p@ss/word@db/app", "db:5432 PostgreSQL"),
-        ("A=https://app:p@ss/word@pay.example", "pay.example:443"),
+        ("A=postgres://app:p@ss/word@db/app", "db:5432 PostgreSQL, ss:5432 PostgreSQL"),
+        ("A=https://app:p@ss/word@pay.example", "pay.example:443, ss:443"),
         ("A=postgres://app:pw@127.0.0.1:7001/a@b", "b:5432 PostgreSQL, 127.0.0.1:7001 PostgreSQL"),
         ("A=postgres://app:pw@db:7001/a@b", "b:5432 PostgreSQL, db:7001 PostgreSQL"),
         ("A=redis://app:p@ss;a=word@cache", "cache:6379 Redis"),
@@ -62,6 +62,29 @@ fn each_usual_form_of_an_address_is_read() {
         ("# A=redis://cache\nDB_NAME=app\nDB_POOL=5\nPORT=3000\nDATABASE_URL=sqlite:///a.db\nDB_HOST=", ""),
     ] {
         assert_eq!(named(file.as_bytes()), expected, "{file}");
+    }
+}
+
+#[test]
+fn no_part_of_a_password_is_looked_up() {
+    for (file, expected) in [
+        ("A=postgres://app:pw@db:7001/app", "db"),
+        ("A=postgres://app:p@name:5432/x@db/app", "db"),
+        ("A=postgres://app:p@ss/word@db/app", "db"),
+        ("A=https://token:12/ab@pay.example", ""),
+        ("A=postgres://app:p@a?x=1@data/app", ""),
+        ("A='postgres://app:p@ss word@db/app'", ""),
+        ("A='postgres://app:one,two three@db/app'", ""),
+        ("A=\"password='a host=b' host=db dbname=app\"", ""),
+        ("A='host=db password=b dbname=app'", "db"),
+        ("DB_PASSWORD=abc:1234", ""),
+        ("DB_PASSWORD='x;host=y'", ""),
+        ("DB_PASSWORD=x://y", ""),
+        ("A=postgres://app:pw@127.0.0.1:7001/a@b", "b 127.0.0.1"),
+    ] {
+        let targets =
+            targets::of(&settings(file.as_bytes())).into_iter().filter(targets::Target::may_be_resolved);
+        assert_eq!(Vec::from_iter(targets.map(|target| target.address.host)).join(" "), expected, "{file}");
     }
 }
 
@@ -115,9 +138,7 @@ fn an_unwatched_job_is_stopped_by_every_database_that_it_inherits() {
     let problem = |variable: &str| {
         let mut settings = settings(variable.as_bytes());
         settings.all[0].source = Source::Environment;
-        let mut rules = Rules::new(&Job::default(), settings, Unlisted::Admit);
-        rules.check_settings();
-        rules.obstacle.map(|obstacle| obstacle.problem)
+        Rules::new(&Job::default(), settings).named_databases().map(|obstacle| obstacle.problem)
     };
     assert_eq!(problem("CACHE_DATABASE_URL=postgres://db/app"), None);
     for (variable, end) in [
@@ -133,11 +154,13 @@ fn an_unwatched_job_is_stopped_by_every_database_that_it_inherits() {
 
 #[test]
 fn an_address_that_the_verdict_could_not_name_is_refused() {
-    let mut rules = Rules::new(&Job::default(), Settings::default(), Unlisted::Admit);
-    let attempt =
-        |index| Attempt { caller: 0, address: Address::Unix(format!("@{index}")), usage: Usage::Datagram };
-    assert!((0..CONTACTS_MAX).all(|index| rules.admits(&attempt(index))));
-    assert!(!rules.admits(&attempt(CONTACTS_MAX)) && rules.is_halted());
+    let mut rules = Rules::new(&Job { isolation: Some(false), ..Job::default() }, Settings::default());
+    let mut admits = |index| {
+        let address = Address::Unix(format!("@{index}"));
+        rules.admits(&Attempt { caller: 0, address, usage: Usage::Datagram, socket: 0 }, Actor::Job).ok()
+    };
+    assert!((0..CONTACTS_MAX).all(|index| admits(index) == Some(true)));
+    assert_eq!(admits(CONTACTS_MAX), None);
     assert_eq!(rules.contacts().len(), CONTACTS_MAX);
 }
 
@@ -145,8 +168,8 @@ fn an_address_that_the_verdict_could_not_name_is_refused() {
 fn a_server_on_the_port_of_multicast_dns_is_no_name_lookup() {
     let admits = |port: u16, usage| {
         let address = Address::Ip(([127, 0, 0, 1], port).into());
-        let mut rules = Rules::new(&Job::default(), Settings::default(), Unlisted::Refuse);
-        rules.admits(&Attempt { caller: 0, address, usage })
+        let mut rules = Rules::new(&Job::default(), Settings::default());
+        rules.admits(&Attempt { caller: 0, address, usage, socket: 0 }, Actor::Job).unwrap()
     };
     assert!(
         admits(53, Usage::Connection) && admits(5353, Usage::Datagram) && admits(5353, Usage::DatagramPeer)

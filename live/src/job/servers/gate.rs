@@ -22,6 +22,7 @@ use fencepost_logs::internal::pattern;
 use super::endpoint::Calls;
 use super::handshake::{HandshakeWatcher, Handshakes};
 use super::timers::Timers;
+use crate::job::guard::names_view;
 use crate::job::record::exchange::{Exchange, RequestId, Server, words_of};
 use crate::job::record::{A, now};
 use crate::process::lock;
@@ -78,6 +79,8 @@ pub(crate) struct Log {
     pub(crate) subscriptions: BTreeSet<String>,
     /// The identifiers in the statements that may have written, since they were last taken.
     pub(crate) names_in_writes: BTreeSet<String>,
+    /// Whether any request has had a path into the job's view, which is different on each lane.
+    pub(crate) has_named_view: bool,
     /// The value of [`Exchange::keeps_snapshot`] for each connection that has set its isolation level.
     snapshots: BTreeMap<(usize, u16), bool>,
     /// The connections to the database that have ended.
@@ -200,6 +203,7 @@ impl Observer for Gate {
     ) -> (usize, Option<Interference>) {
         let server = self.servers[node];
         let log = &mut *self.log();
+        log.has_named_view |= requests.iter().any(|request| names_view(&request.text));
         // Subscriptions and isolation levels are recorded even for requests that are not held. The comparison
         // leaves out the messages that the job itself listens to.
         for request in requests.iter().filter(|request| request.access == Access::Subscribe) {

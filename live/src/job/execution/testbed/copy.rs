@@ -1,7 +1,7 @@
 //! Starts a second testbed with the prepared data of the first.
 //!
-//! It gets a copy of the data, and runs neither `--setup` nor `--prepare`. Those could yield other IDs and
-//! tokens, and may write files that running instances use.
+//! It gets a copy of the data and the files, and runs neither `--setup` nor `--prepare`. Those could yield other
+//! IDs and tokens.
 
 use fencepost_logs::internal::Secrets;
 use fencepost_scenarios::internal::job::Job;
@@ -9,7 +9,7 @@ use fencepost_scenarios::internal::job::Job;
 use super::{Pace, Testbed};
 use crate::Error;
 use crate::job::execution::placeholder::Identity;
-use crate::job::guard::Guard;
+use crate::job::guard::{Guard, Node};
 use crate::job::operator::Operator;
 use crate::job::record::JOB;
 use crate::job::record::mask::Mask;
@@ -23,6 +23,7 @@ pub(crate) struct Blueprint<'a> {
     job: &'a Job,
     guard: &'a Guard,
     data: Snapshot,
+    files: Node,
     mask: Mask,
     pace: Pace,
     identities: [Identity; 2],
@@ -40,6 +41,7 @@ impl<'a> Testbed<'a> {
             job: self.job,
             guard: self.guard,
             data: self.servers.snapshot()?,
+            files: self.workspace.save()?,
             mask: self.mask,
             pace: self.pace,
             identities: self.identities.clone(),
@@ -61,6 +63,7 @@ impl<'a> Testbed<'a> {
             job,
             guard,
             data,
+            files,
             mask,
             pace,
             identities,
@@ -76,8 +79,9 @@ impl<'a> Testbed<'a> {
             is_equal: *is_equal,
             refuses_tls_in_url: *refuses_tls_in_url,
             is_copy: true,
-            ..Testbed::on(Servers::start_copy(job, data)?, job, &[], guard, operator, secrets)
+            ..Testbed::on(Servers::start_copy(job, data, guard)?, job, &[], guard, operator, secrets)?
         };
+        testbed.workspace.adopt(files)?;
         // A service sends more requests for its first call, and a patch that delays a release relies on Redis
         // having cached its script.
         let mut programs = vec![JOB, testbed.rival()];

@@ -33,16 +33,18 @@ fn port_hint(opened: &[String]) -> String {
 }
 
 impl Testbed<'_> {
-    /// Starts each copy that is needed and not running.
-    pub(super) fn start_services(&mut self) -> Result<(), Error> {
+    /// Starts each copy that is needed and not running. Returns `true` if there was one.
+    pub(super) fn start_services(&mut self) -> Result<bool, Error> {
+        let mut has_started = false;
         for (client, program) in [0, self.rival()].into_iter().enumerate() {
             let (line, request) = self.program(program);
             let is_running = self.services[client].as_ref().is_some_and(|host| host.process.reap().is_none());
             if request.is_some() && !is_running {
                 self.services[client] = Some(Rc::new(self.start_service(&line, client)?));
+                has_started = true;
             }
         }
-        Ok(())
+        Ok(has_started)
     }
 
     /// Starts one copy, and waits until it listens. A service that ignores `$PORT` would use up the whole

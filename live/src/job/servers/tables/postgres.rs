@@ -212,7 +212,6 @@ impl Dialect for Postgres {
             .and_then(|()| file.rewind())
             .context("write a temporary file")?;
         // A file can name another server with `\connect`, so the guard watches `psql` too.
-        guard.admit_port(cluster.port(0));
         let process = guard.spawn("psql", command, Some((file.into(), Stdio::null())))?;
         if !poll(QUERY_TIMEOUT, || process.reap().is_some()) {
             let (path, seconds) = (schema.path.display(), QUERY_TIMEOUT.as_secs());

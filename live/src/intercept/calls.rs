@@ -42,7 +42,6 @@ impl Usage {
             Usage::Open(flags) => {
                 let effect = Effect::Open {
                     creates: has(flags, libc::O_CREAT),
-                    writes: arguments[flags] as i32 & WRITING_FLAGS & !libc::O_CREAT != 0,
                     only_appends: has(flags, libc::O_WRONLY | libc::O_APPEND),
                 };
                 (effect, !has(flags, libc::O_NOFOLLOW))
@@ -102,10 +101,7 @@ pub(super) const FILE_CALLS: &[(c_long, &[Operand])] = {
         #[cfg(target_arch = "x86_64")]
         (libc::SYS_open, &[path(0, Open(1))]),
         #[cfg(target_arch = "x86_64")]
-        (
-            libc::SYS_creat,
-            &[path(0, Target(Effect::Open { creates: true, writes: true, only_appends: false }))],
-        ),
+        (libc::SYS_creat, &[path(0, Target(Effect::Open { creates: true, only_appends: false }))]),
         #[cfg(target_arch = "x86_64")]
         (libc::SYS_mkdir, &[path(0, Entry(Create))]),
         #[cfg(target_arch = "x86_64")]

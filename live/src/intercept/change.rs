@@ -19,9 +19,10 @@ pub(crate) enum Effect {
     Modify,
     /// It creates the file, or replaces it.
     Replace,
+    /// It opens the file to write or to create it. A file that is only created if it is missing usually serves as a
+    /// lock, which would keep other processes out, so that counts as a change too.
     Open {
         creates: bool,
-        writes: bool,
         /// Whether the descriptor can neither read the file nor change what it already holds.
         only_appends: bool,
     },
@@ -35,7 +36,7 @@ impl Effect {
             Effect::Create => (true, false),
             Effect::Modify => (false, true),
             Effect::Replace => (true, true),
-            Effect::Open { creates, writes, .. } => (creates, writes),
+            Effect::Open { creates, .. } => (creates, true),
         };
         match path.symlink_metadata().map_err(|error| error.kind()) {
             Ok(_) => modifies,

@@ -40,7 +40,7 @@ pub(crate) mod workspace;
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -50,7 +50,7 @@ use fencepost_scenarios::internal::job::{Actor, Contact, Job, Obstacle};
 use super::servers::schema::Schema;
 use crate::Error;
 use crate::intercept::change::{Change, Ruling};
-use crate::intercept::sockets::all_receivers;
+use crate::intercept::sockets::{all_receivers, canonical};
 use crate::intercept::{Address, Attempt, Interceptor, Policy, Unwatchable};
 use crate::process::{self, Context, Process, child_above, lock};
 use files::{Files, Outcome};
@@ -160,10 +160,12 @@ impl Guard {
         let settings = Settings::of(job, schemas);
         secrets.learn_settings(&settings.pairs());
         let outranking = targets::outranking(&settings);
+        let writable = job.writable_paths.iter().map(|path| canonical(&job.directory().join(path)).into());
+        let writable: Vec<PathBuf> = writable.collect();
         let activity = Activity { actor: Actor::Job, connected: BTreeSet::new(), refused_writes: Vec::new() };
         let shared = Arc::new(Shared {
             rules: Mutex::new(Rules::new(job, settings)),
-            files: Mutex::new(Files::new(job)),
+            files: Mutex::new(Files::new(writable.clone())),
             activity: Mutex::new(activity),
             obstacle: OnceLock::new(),
         });
@@ -182,7 +184,7 @@ impl Guard {
                 Err(reason + &remedy.map(|remedy| format!("; to watch it, {remedy}")).unwrap_or_default())
             }
         };
-        let originals = Originals::of(job).context("read the job's directory")?;
+        let originals = Originals::of(job, &writable).context("read the job's directory")?;
         Ok(Guard { shared, interceptor, originals, outranking })
     }
 

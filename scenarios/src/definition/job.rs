@@ -71,7 +71,7 @@ pub struct Job {
     pub isolation: Option<bool>,
     /// The addresses outside the audit that may be reached.
     pub allowed_addresses: Vec<AddressPattern>,
-    /// The files and directories outside the job's private copy that may be changed.
+    /// The user's files and directories that the job may really change.
     pub writable_paths: Vec<String>,
     /// Whether the audit ends with its verdict, and tries no fix.
     pub skips_fixes: bool,

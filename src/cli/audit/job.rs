@@ -52,7 +52,7 @@ pub(super) struct JobArguments {
     /// Let the job reach this host, host:port or Unix socket, whose effects are not compared; repeatable
     #[arg(long, value_name = "ADDRESS")]
     allow_address: Vec<String>,
-    /// Let the job change this file or directory outside its own, which is neither compared nor reset; repeatable
+    /// Let the job change this real file or directory, which is neither compared nor reset; repeatable
     #[arg(long, value_name = "PATH")]
     allow_write: Vec<String>,
     /// Do not compare this table, column, key or JSON field. `*` matches any text; repeatable

@@ -15,11 +15,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use fencepost_scenarios::internal::job::Job;
-
 use super::view::{self, View, is_virtual};
 use crate::intercept::change::{Change, Effect, Resolved, Ruling};
-use crate::intercept::sockets::canonical;
 use crate::process::Directory;
 
 /// The directories in which any program may create files. Many programs ignore `TMPDIR`.
@@ -51,7 +48,7 @@ pub(super) enum Outcome {
 /// The views of an audit, and the files outside them that its job may change.
 pub(super) struct Files {
     views: Vec<Arc<View>>,
-    /// The paths of `--allow-write`.
+    /// The canonical paths of `--allow-write`.
     allowed: Vec<PathBuf>,
     /// The entries that the job has added to the [`SHARED_DIRECTORIES`], in order.
     created: Vec<PathBuf>,
@@ -63,11 +60,10 @@ pub(super) struct Files {
 }
 
 impl Files {
-    pub(super) fn new(job: &Job) -> Files {
-        let allowed = job.writable_paths.iter().map(|path| canonical(&job.directory().join(path)).into());
+    pub(super) fn new(allowed: Vec<PathBuf>) -> Files {
         Files {
             views: Vec::new(),
-            allowed: allowed.collect(),
+            allowed,
             created: Vec::new(),
             prepared_count: 0,
             sharing: Sharing::Unknown,

@@ -47,12 +47,16 @@ const CHANGED_DIRECTORY: Budget = Budget { entries: 256, bytes: 1 << 20, is_deep
 const CHANGED_FILE: Budget = Budget { entries: 0, bytes: 1 << 30, is_deep: false };
 
 /// Returns the contents of a new view. `copied` are the directories in which the job runs, and `home` gets links.
-pub(super) fn contents(copied: &[&Path], home: Option<&Path>) -> Node {
+/// The `shared` paths stay the user's own.
+pub(super) fn contents(copied: &[&Path], home: Option<&Path>, shared: &[PathBuf]) -> Node {
     let mut root = Node::Original("/".into());
     copied.iter().for_each(|directory| root.open(directory).copy(WORKING_DIRECTORY));
     // A write there would otherwise copy the small files beside it, which can hold credentials.
     if let Some(home) = home {
         root.open(home).list(home);
+    }
+    for path in shared.iter().filter(|path| path.parent().is_some_and(Path::is_dir)) {
+        *root.open(path) = Node::Original(path.clone());
     }
     root
 }

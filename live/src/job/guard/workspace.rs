@@ -30,7 +30,8 @@ pub(super) struct Originals {
 }
 
 impl Originals {
-    pub(super) fn of(job: &Job) -> io::Result<Originals> {
+    /// `shared` are the canonical paths that the job may really change.
+    pub(super) fn of(job: &Job, shared: &[PathBuf]) -> io::Result<Originals> {
         let directory = job.directory().canonicalize()?;
         let from_variable = |name: &str| {
             let path = PathBuf::from(env::var_os(name)?);
@@ -43,7 +44,7 @@ impl Originals {
         let project = directory.ancestors().find(|ancestor| ancestor.join(".git").exists());
         let project = project.filter(|project| looks_upwards && Some(*project) != home_directory);
         let contents =
-            view::contents(&Vec::from_iter([&*directory].into_iter().chain(project)), home_directory);
+            view::contents(&Vec::from_iter([&*directory].into_iter().chain(project)), home_directory, shared);
 
         // The shell's name for the current directory can lead through a symbolic link.
         let current = from_variable("PWD").filter(|(_, canonical)| directory.starts_with(canonical));
@@ -55,7 +56,7 @@ impl Originals {
 
     /// Leads each absolute path into the job's directory or the home directory to the same place in a view.
     fn redirected(&self, text: &str, view: &View) -> String {
-        let start_of_path = pattern!(r#"(?:^|[\s=:'"<>(])/"#);
+        let start_of_path = pattern!(r#"(?:file://|sqlite3?:///?|^|[\s=:'"<>(])/"#);
         let (mut redirected, mut copied) = (String::new(), 0);
         for start in start_of_path.find_iter(text).map(|found| found.end() - 1) {
             let replacement = self.spellings.iter().find_map(|(spelling, canonical)| {

@@ -6,7 +6,6 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use fencepost_scenarios::internal::job::Job;
 use tempfile::TempDir;
 
 use super::{View, contents, without_views};
@@ -14,8 +13,8 @@ use crate::intercept::change::{Change, Effect, Ruling};
 use crate::job::guard::files::{Files, Outcome};
 use crate::process::entries;
 
-const WRITE: Effect = Effect::Open { creates: true, writes: true, only_appends: false };
-const APPEND: Effect = Effect::Open { creates: true, writes: true, only_appends: true };
+const WRITE: Effect = Effect::Open { creates: true, only_appends: false };
+const APPEND: Effect = Effect::Open { creates: true, only_appends: true };
 
 /// A home directory with the project `shop`, and a view in which to run it.
 struct Fixture {
@@ -28,6 +27,11 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Fixture {
+        Fixture::allowing(&[])
+    }
+
+    /// Takes the paths of `--allow-write`, from the home directory.
+    fn allowing(paths: &[&str]) -> Fixture {
         let scratch = tempfile::tempdir().unwrap();
         let home = scratch.path().canonicalize().unwrap();
         for file in [
@@ -42,9 +46,10 @@ impl Fixture {
         }
         symlink(home.join("bank"), home.join("shop/absolute")).unwrap();
         symlink("../bank", home.join("shop/relative")).unwrap();
-        let mut files = Files::new(&Job::default());
+        let allowed = Vec::from_iter(paths.iter().map(|path| home.join(path)));
+        let mut files = Files::new(allowed.clone());
         let view = files.unused_view().unwrap();
-        view.fill(&contents(&[&home.join("shop")], Some(&home))).unwrap();
+        view.fill(&contents(&[&home.join("shop")], Some(&home), &allowed)).unwrap();
         Fixture { files, view, home, store: tempfile::tempdir().unwrap(), _scratch: scratch }
     }
 
@@ -176,7 +181,6 @@ fn the_prepared_files_reach_another_view_and_return_after_a_run() {
 #[test]
 fn a_change_outside_the_view_is_refused_unless_it_has_no_effect() {
     let mut fixture = Fixture::new();
-    let read_or_create = Effect::Open { creates: true, writes: false, only_appends: false };
     for (path, effect, expected) in [
         ("bank/out.csv", WRITE, None),
         ("bank/out.csv", APPEND, None),
@@ -189,11 +193,22 @@ fn a_change_outside_the_view_is_refused_unless_it_has_no_effect() {
         ("bank/__pycache__", Effect::Create, Some(Ruling::Refuse)),
         ("bank", Effect::Create, Some(Ruling::Proceed)),
         ("bank/new.csv", Effect::Modify, Some(Ruling::Proceed)),
-        ("bank/out.csv", read_or_create, Some(Ruling::Proceed)),
         ("/dev/null", WRITE, Some(Ruling::Proceed)),
     ] {
         assert_eq!(fixture.decide(&fixture.home.join(path), effect), expected, "{path}: {effect:?}");
     }
+}
+
+#[test]
+fn an_allowed_path_is_the_real_one_also_in_the_jobs_directory() {
+    let mut fixture = Fixture::allowing(&["shop/inbox", "shop/report.csv", "bank/out.csv"]);
+    for relative in ["inbox/a.csv", "report.csv", "../bank/out.csv"] {
+        fixture.write(relative, "changed");
+        fixture.restore();
+        assert_eq!(fs::read_to_string(fixture.home.join("shop").join(relative)).unwrap(), "changed");
+    }
+    fixture.write("../bank/new.csv", "private");
+    assert!(!fixture.home.join("bank/new.csv").exists());
 }
 
 #[test]

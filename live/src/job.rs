@@ -118,7 +118,7 @@ impl<'a> JobAuditor<'a> {
         Ok(audit)
     }
 
-    /// Attempts the audit, and does so a second time if its lanes turn out to share a file.
+    /// Attempts the audit, and does so again if the job turns out to need other files than its views have.
     ///
     /// If the guard has stopped the audit, the results are discarded, and it reports only the reason.
     fn run_guarded(&mut self, only: Option<Schedule>, operator: &Operator<'_>) -> Result<JobAudit, Error> {
@@ -146,7 +146,7 @@ impl<'a> JobAuditor<'a> {
                 }
                 // The loop ends, and the obstacle replaces the result.
                 _ if self.guard.obstacle().is_some() => {}
-                _ if self.guard.take_clash() => {}
+                _ if self.guard.take_restart() => {}
                 // The setup or the service may be sound, and have failed only because of the refusal.
                 Err(Error::Process(ProcessError::Failed { problem, tail })) if has_refusal => {
                     return unprepared(&problem, tail);
@@ -178,6 +178,9 @@ impl<'a> JobAuditor<'a> {
         testbed.deadline = deadline;
         let mut attempt = Attempt { testbed, variants };
         let (mut audit, search_results) = attempt.judge(&audit)?;
+        if audit.failure().is_some() {
+            guard.doubt_failure();
+        }
         // Each further run could repeat an effect at an address that the user has not agreed to.
         let is_contained = guard.contacts().iter().all(|contact| contact.access != Access::Unchecked);
         let may_run = is_contained && !guard.is_halted();

@@ -40,7 +40,7 @@ pub mod job {
     pub use crate::verdict::fix::{Anomaly, Cycle, Fix, FixStatus};
     pub use crate::verdict::job::{
         ConditionResult, Difference, Event, EventKind, Finding, Harm, JobAudit, Location, Mistake, Obstacle,
-        StaleValue, Variety,
+        StaleValue, Variety, advice_on_write,
     };
 }
 

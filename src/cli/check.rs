@@ -153,6 +153,8 @@ impl Checker<'_> {
         match to.extension().and_then(|extension| extension.to_str()) {
             Some("jsonl") => write_jsonl(&events()?, &mut text)?,
             Some("edn") => write_edn(&events()?, &mut text)?,
+            // The user does not choose the name of a pipe or a device.
+            _ if self.outputs.regular_file(Flag::Export).is_none() => write_jsonl(&events()?, &mut text)?,
             _ => bail!("--export {}: the name must end with .jsonl or .edn", to.display()),
         }
         self.outputs.try_write(Flag::Export, screen, || String::from_utf8(text));

@@ -25,7 +25,8 @@
 //!
 //! A job that goes on after a refused write may skip a part of its work, or leave it half done. Neither a pass nor
 //! a failure would then be true, so the audit stops. A write that precedes the instance's first connection, as to
-//! a PID file or a cache, has interrupted no work, and is only reported.
+//! a PID file or a cache, has interrupted no work, and is only reported, unless the job then fails: the file may
+//! have been its lock.
 
 mod files;
 mod obstacles;
@@ -103,8 +104,9 @@ impl Shared {
         let is_at_work = child_above(caller).is_some_and(|child| activity.connected.contains(&child))
             || Database::of_server(&program_of(caller)).is_some();
         if activity.actor == Actor::Job && is_at_work {
+            activity.refused_writes.clear();
             self.stop(obstacles::refused_write(&path));
-        } else if !activity.refused_writes.contains(&path) {
+        } else if self.obstacle.get().is_none() && !activity.refused_writes.contains(&path) {
             // The last is the most likely to have ended the job.
             activity.refused_writes.truncate(REFUSED_WRITES_MAX - 1);
             activity.refused_writes.push(path);
@@ -162,10 +164,11 @@ impl Guard {
         let outranking = targets::outranking(&settings);
         let writable = job.writable_paths.iter().map(|path| canonical(&job.directory().join(path)).into());
         let writable: Vec<PathBuf> = writable.collect();
+        let (originals, contents) = Originals::of(job, &writable).context("read the job's directory")?;
         let activity = Activity { actor: Actor::Job, connected: BTreeSet::new(), refused_writes: Vec::new() };
         let shared = Arc::new(Shared {
             rules: Mutex::new(Rules::new(job, settings)),
-            files: Mutex::new(Files::new(writable.clone())),
+            files: Mutex::new(Files::new(contents, writable)),
             activity: Mutex::new(activity),
             obstacle: OnceLock::new(),
         });
@@ -184,7 +187,6 @@ impl Guard {
                 Err(reason + &remedy.map(|remedy| format!("; to watch it, {remedy}")).unwrap_or_default())
             }
         };
-        let originals = Originals::of(job, &writable).context("read the job's directory")?;
         Ok(Guard { shared, interceptor, originals, outranking })
     }
 
@@ -255,14 +257,21 @@ impl Guard {
         lock(&self.shared.files).share();
     }
 
-    /// Returns `true`, once, if lanes have been ruled out after they had started. The audit must then start again.
-    pub(crate) fn take_clash(&self) -> bool {
-        lock(&self.shared.files).take_clash()
+    /// Returns `true`, once, if the runs so far are void, and the audit must start again.
+    pub(crate) fn take_restart(&self) -> bool {
+        std::mem::take(&mut lock(&self.shared.files).needs_restart)
+    }
+
+    /// Stops the audit if a refused write may have caused the failure that it has found.
+    pub(crate) fn doubt_failure(&self) {
+        if !self.is_halted() && !self.refused_writes().is_empty() {
+            self.shared.stop(obstacles::doubtful_failure());
+        }
     }
 
     /// Returns `true` if the current run must end at once.
     pub(crate) fn is_halted(&self) -> bool {
-        self.shared.obstacle.get().is_some() || lock(&self.shared.files).has_clash()
+        self.shared.obstacle.get().is_some() || lock(&self.shared.files).needs_restart
     }
 
     /// Returns the reason why the audit must stop, or `None` if it may go on.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::internal::job::{Access, Actor, Contact, JobAudit};
+use fencepost_scenarios::internal::job::{Access, Actor, Contact, JobAudit, advice_on_write};
 use fencepost_scenarios::internal::quoted;
 
 use crate::audit::one_line;
@@ -43,11 +43,7 @@ pub(super) fn paragraphs(audit: &JobAudit) -> Vec<String> {
     }
     if let Some(last) = audit.refused_writes.last() {
         let consequence = match audit.obstacle {
-            Some(_) => format!(
-                "{POSSIBLE_CAUSE} Have the job use a relative path, $HOME or $TMPDIR. If every run may really change it, \
-                 add --allow-write {}.",
-                quoted(last)
-            ),
+            Some(_) => format!("{POSSIBLE_CAUSE} {}", advice_on_write(last)),
             None => " The job went on without that.".to_owned(),
         };
         paragraphs.push(format!(

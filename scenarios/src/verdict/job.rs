@@ -6,6 +6,7 @@
 //! The only decision made here is the [exit status](JobAudit::exit).
 
 use std::fmt;
+use std::path::Path;
 use std::time::Duration;
 
 use super::audit::Status;
@@ -13,6 +14,7 @@ use super::contact::Contact;
 use crate::Exit;
 use crate::definition::job::{Condition, Job, Schedule};
 use crate::definition::storage::Storage;
+use crate::syntax::shell::quoted;
 use crate::verdict::fix::{Cycle, Fix};
 
 /// The results of a job's audit.
@@ -110,6 +112,17 @@ impl JobAudit {
     pub fn failure(&self) -> Option<&ConditionResult> {
         self.results.iter().find(|result| self.exit_of(result) == Exit::Safety)
     }
+}
+
+/// Returns the sentences that say what to do about a refused write to a path.
+pub fn advice_on_write(path: &str) -> String {
+    // A job usually changes several files there, under names that vary. A directory such as /tmp is too much to allow.
+    let directory = Path::new(path).parent().filter(|directory| directory.components().count() > 3);
+    format!(
+        "The job has that absolute path from its source, its settings or an editable install. Give it a relative path \
+         instead, which leads to a private copy. Only if you can afford to lose what is there, add --allow-write {}.",
+        quoted(&directory.map_or(path.into(), Path::to_string_lossy))
+    )
 }
 
 /// The relation between the requests of the two instances.

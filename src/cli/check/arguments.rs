@@ -36,7 +36,7 @@ pub(in crate::cli) struct Arguments {
     /// Memory limit of each search, and of a history that cannot be streamed, in MiB
     #[arg(long, value_name = "MIB", default_value_t = 1_024)]
     memory: usize,
-    /// Convert the history to `.jsonl` or `.edn`, according to the file extension
+    /// Convert the history to `.jsonl` or `.edn`, according to the file extension. A pipe or a device gets JSON Lines
     #[arg(long, value_name = "FILE")]
     pub(super) export: Option<PathBuf>,
     /// Write the verdicts as JSON; `-` writes them to stdout instead of the text

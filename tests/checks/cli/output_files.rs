@@ -134,6 +134,13 @@ fn a_device_stays_and_a_full_one_is_an_error() {
     let is_device = |path: &Path| fs::symlink_metadata(path).unwrap().file_type().is_char_device();
     let null = device("null", "3", "/dev/null");
     written(&null);
+    let export = fencepost(&[
+        "check",
+        "tests/histories/recorded/ledger-clean.jsonl",
+        "--export",
+        null.to_str().unwrap(),
+    ]);
+    assert_eq!(export.code, 0, "{}", export.stderr);
     assert!(is_device(&null));
     let full = device("full", "7", "/dev/full");
     let ran = fencepost(&arguments(full.to_str().unwrap()));

@@ -140,6 +140,28 @@ fn real_jobs_are_told_of_a_write_that_was_refused_before_their_work() {
 
 #[test]
 #[ignore = "needs seccomp and Redis: .ci/full runs it"]
+fn real_jobs_are_not_blamed_for_a_race_that_a_refused_lock_file_may_have_caused() {
+    let disk = Disk::new("lock");
+    let race = "set -- redis-cli -p $REDIS_PORT; $@ SET runs $(($($@ GET runs) + 1))";
+    let [command, _] = disk.audits(race, "");
+    disk.run(command, 1);
+    let [command, _] = disk.audits(&format!("touch $BANK/job.lock; {race}"), "");
+    assert_says(&disk.run(command, 5), &["/bank/job.lock", "does not count against it"]);
+}
+
+#[test]
+#[ignore = "needs seccomp and Redis: .ci/full runs it"]
+fn real_jobs_get_a_copy_of_a_file_whose_link_they_resolve() {
+    let disk = Disk::new("resolved");
+    let job = format!(
+        "set -e; {REQUEST}; echo > $(realpath ~/.config/seen); find ~/archive/ -name '*.csv' -delete; {REQUEST}-again"
+    );
+    let [command, _] = disk.audits(&job, "");
+    assert_says(&disk.run(command, 0), &["No race was found in the job. In "]);
+}
+
+#[test]
+#[ignore = "needs seccomp and Redis: .ci/full runs it"]
 fn real_jobs_are_not_disturbed_by_the_files_or_the_paths_of_another_lane() {
     let disk = Disk::new("lanes");
     let shared = format!("/tmp/fencepost-test-{}", std::process::id());

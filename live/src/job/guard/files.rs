@@ -9,13 +9,16 @@
 //! anywhere else                             refused
 //! ```
 //!
+//! A program that resolves a link first, as SQLite does, names the original. If the file was only linked, the audit
+//! therefore starts again with a copy of it, and the refusal counts only if it recurs.
+//!
 //! A file outside the views is the same for all lanes, so their experiments would disturb each other there.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::view::{self, View, is_virtual};
+use super::view::{self, Node, View, is_virtual};
 use crate::intercept::change::{Change, Effect, Resolved, Ruling};
 use crate::process::Directory;
 
@@ -27,6 +30,9 @@ const HARMLESS_DEVICES: [&str; 7] =
 /// The size above which a log is not worth copying before each run.
 const COPIED_LOG_BYTES_MAX: u64 = 1 << 20;
 
+/// The most times that an audit starts again with more copies. A job can change a new directory in each run.
+const INCLUSIONS_MAX: usize = 8;
+
 /// The relation between the lanes and the files that they would share.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Sharing {
@@ -34,8 +40,6 @@ enum Sharing {
     Unknown,
     HasLanes,
     HasSharedFiles,
-    /// There have been both, so the audit must start again.
-    Clash,
 }
 
 /// The result of a change.
@@ -47,6 +51,12 @@ pub(super) enum Outcome {
 
 /// The views of an audit, and the files outside them that its job may change.
 pub(super) struct Files {
+    /// The contents of a view before the preparation.
+    pub(super) contents: Node,
+    /// The number of times that copies have been added to those.
+    inclusions: usize,
+    /// Whether the runs so far are void, because a file was linked or was shared between lanes.
+    pub(super) needs_restart: bool,
     views: Vec<Arc<View>>,
     /// The canonical paths of `--allow-write`.
     allowed: Vec<PathBuf>,
@@ -60,8 +70,11 @@ pub(super) struct Files {
 }
 
 impl Files {
-    pub(super) fn new(allowed: Vec<PathBuf>) -> Files {
+    pub(super) fn new(contents: Node, allowed: Vec<PathBuf>) -> Files {
         Files {
+            contents,
+            inclusions: 0,
+            needs_restart: false,
             views: Vec::new(),
             allowed,
             created: Vec::new(),
@@ -89,24 +102,10 @@ impl Files {
         self.sharing == Sharing::HasLanes
     }
 
-    pub(super) fn has_clash(&self) -> bool {
-        self.sharing == Sharing::Clash
-    }
-
-    /// Forgets a clash, after which there are no lanes. Returns `true` if there was one.
-    pub(super) fn take_clash(&mut self) -> bool {
-        let had_clash = self.has_clash();
-        if had_clash {
-            self.sharing = Sharing::HasSharedFiles;
-        }
-        had_clash
-    }
-
+    /// Rules out lanes, and voids the runs of any that have started.
     pub(super) fn share(&mut self) {
-        self.sharing = match self.sharing {
-            Sharing::Unknown | Sharing::HasSharedFiles => Sharing::HasSharedFiles,
-            Sharing::HasLanes | Sharing::Clash => Sharing::Clash,
-        };
+        self.needs_restart |= self.sharing == Sharing::HasLanes;
+        self.sharing = Sharing::HasSharedFiles;
     }
 
     /// Makes the entries that the job has added to the shared directories part of the prepared data.
@@ -151,6 +150,11 @@ impl Files {
             Outcome::Ruled(Ruling::Discard)
         } else if is_bytecode(&path) {
             self.has_refused_bytecode = true;
+            Outcome::Ruled(Ruling::Refuse)
+        } else if self.needs_restart
+            || self.inclusions < INCLUSIONS_MAX && view::include(&mut self.contents, &path)
+        {
+            self.inclusions += usize::from(!std::mem::replace(&mut self.needs_restart, true));
             Outcome::Ruled(Ruling::Refuse)
         } else {
             Outcome::Reported(path)

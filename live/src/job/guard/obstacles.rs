@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::internal::job::{Contact, Obstacle};
+use fencepost_scenarios::internal::job::{Contact, Obstacle, advice_on_write};
 use fencepost_scenarios::internal::quoted;
 
 use super::settings::Source;
@@ -91,12 +91,13 @@ pub(super) fn refused_write(path: &str) -> Obstacle {
             "The job tried to change {path}, which is outside its private copy of your files. The audit refused \
              that and stopped."
         ),
-        &format!(
-            "Have the job use a relative path, $HOME or $TMPDIR. If every run may really change it, add \
-             --allow-write {}.",
-            quoted(path)
-        ),
+        &advice_on_write(path),
     )
+}
+
+/// Reports a failure of a job that has been kept from changing a file. The report adds the path and the advice.
+pub(super) fn doubtful_failure() -> Obstacle {
+    obstacle("Without that file, the job failed the audit. That does not count against it.".to_owned(), "")
 }
 
 /// Reports a signal to a process of the user's.

@@ -61,6 +61,24 @@ pub(super) fn contents(copied: &[&Path], home: Option<&Path>, shared: &[PathBuf]
     root
 }
 
+/// Copies a file and its directory into the contents of a view, where links stood for them. Returns `false` if that
+/// has changed nothing.
+pub(super) fn include(contents: &mut Node, path: &Path) -> bool {
+    let Some(directory) = path.parent().filter(|directory| !is_virtual(directory)) else { return false };
+    let mut copy = |path: &Path, budget| {
+        let node = contents.open(path);
+        let was_linked = matches!(node, Node::Original(_));
+        if was_linked {
+            node.copy(budget);
+        }
+        was_linked && !matches!(node, Node::Original(_))
+    };
+    let has_copied_directory = copy(directory, WORKING_DIRECTORY);
+    let is_present = path.symlink_metadata().is_ok();
+    is_present && copy(path, if path.is_dir() { WORKING_DIRECTORY } else { CHANGED_FILE })
+        || has_copied_directory
+}
+
 /// Replaces each path into a view by the user's own path.
 pub(crate) fn without_views(text: &str) -> String {
     static ROOT: LazyLock<Option<Regex>> = LazyLock::new(|| {

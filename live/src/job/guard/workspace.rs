@@ -17,21 +17,20 @@ use crate::process::{Context, Directory, Result, lock};
 /// The variable that names the directory for Python's compiled modules.
 const PYTHON_CACHE: &str = "PYTHONPYCACHEPREFIX";
 
-/// The user's files as they were when the audit began.
+/// The places of the user's files.
 pub(super) struct Originals {
     /// The canonical directory of the job.
     directory: PathBuf,
     /// Each way in which a command or a variable can name that directory or the home directory, with its
     /// canonical path.
     spellings: Vec<(PathBuf, PathBuf)>,
-    contents: Node,
     /// The directory for the files of the prepared data, and for caches that all views share.
     store: Directory,
 }
 
 impl Originals {
-    /// `shared` are the canonical paths that the job may really change.
-    pub(super) fn of(job: &Job, shared: &[PathBuf]) -> io::Result<Originals> {
+    /// Also returns the contents of a view. `shared` are the canonical paths that the job may really change.
+    pub(super) fn of(job: &Job, shared: &[PathBuf]) -> io::Result<(Originals, Node)> {
         let directory = job.directory().canonicalize()?;
         let from_variable = |name: &str| {
             let path = PathBuf::from(env::var_os(name)?);
@@ -51,7 +50,7 @@ impl Originals {
         let mut spellings =
             Vec::from_iter([(directory.clone(), directory.clone())].into_iter().chain(current).chain(home));
         spellings.retain(|(spelling, _)| spelling.is_absolute() && spelling.parent().is_some());
-        Ok(Originals { directory, spellings, contents, store: Directory::new()? })
+        Ok((Originals { directory, spellings, store: Directory::new()? }, contents))
     }
 
     /// Leads each absolute path into the job's directory or the home directory to the same place in a view.
@@ -92,7 +91,8 @@ impl<'a> Workspace<'a> {
     /// Returns to the user's files, without those that the preparation has written.
     pub(crate) fn start_over(&self) -> Result<()> {
         lock(&self.guard.shared.files).remove_created(true).context("remove the job's temporary files")?;
-        self.adopt(&self.guard.originals.contents)
+        let contents = lock(&self.guard.shared.files).contents.clone();
+        self.adopt(&contents)
     }
 
     /// Takes over the prepared files of another workspace.

@@ -47,9 +47,9 @@ impl Fixture {
         symlink(home.join("bank"), home.join("shop/absolute")).unwrap();
         symlink("../bank", home.join("shop/relative")).unwrap();
         let allowed = Vec::from_iter(paths.iter().map(|path| home.join(path)));
-        let mut files = Files::new(allowed.clone());
+        let mut files = Files::new(contents(&[&home.join("shop")], Some(&home), &allowed), allowed);
         let view = files.unused_view().unwrap();
-        view.fill(&contents(&[&home.join("shop")], Some(&home), &allowed)).unwrap();
+        view.fill(&files.contents).unwrap();
         Fixture { files, view, home, store: tempfile::tempdir().unwrap(), _scratch: scratch }
     }
 
@@ -181,6 +181,11 @@ fn the_prepared_files_reach_another_view_and_return_after_a_run() {
 #[test]
 fn a_change_outside_the_view_is_refused_unless_it_has_no_effect() {
     let mut fixture = Fixture::new();
+    // The first refusal may be the fault of a link.
+    assert_eq!(fixture.decide(&fixture.home.join("bank/out.csv"), WRITE), Some(Ruling::Refuse));
+    assert!(std::mem::take(&mut fixture.files.needs_restart));
+    fixture.view.fill(&fixture.files.contents).unwrap();
+    assert!(fixture.path("../bank/out.csv").canonicalize().unwrap().starts_with(fixture.view.root()));
     for (path, effect, expected) in [
         ("bank/out.csv", WRITE, None),
         ("bank/out.csv", APPEND, None),

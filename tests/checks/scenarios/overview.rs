@@ -151,11 +151,12 @@ fn a_row_without_a_fault_is_inconclusive_in_every_format() {
     assert_eq!(row["verdicts"]["data"], "unknown");
     assert!(row["inconclusive"].as_str().unwrap().starts_with("no fault applies"));
 
-    let file = scratch("unstruck").join("output");
+    let dir = scratch("unstruck");
     for (command, flag, expected) in [
         ("scenario", "--report", "<i>?</i> inconclusive"),
         ("suite", "--junit", "inconclusive: no fault applies"),
     ] {
+        let file = dir.join(command);
         assert_eq!(fencepost(&[command, "tests/inputs/unstruck.toml", flag, file.to_str().unwrap()]).code, 5);
         assert!(fs::read_to_string(&file).unwrap().contains(expected), "{flag}");
     }

@@ -116,14 +116,14 @@ impl Shared {
 
 impl Policy for Shared {
     fn admits(&self, attempt: &Attempt) -> bool {
-        let actor = lock(&self.activity).actor;
-        let mut rules = lock(&self.rules);
-        if rules.is_own_port(&attempt.address) {
-            lock(&self.activity).connected.extend(child_above(attempt.caller));
+        if lock(&self.rules).is_own_port(&attempt.address) {
+            let child = child_above(attempt.caller);
+            lock(&self.activity).connected.extend(child);
             return true;
         }
+        let actor = lock(&self.activity).actor;
         self.obstacle.get().is_none()
-            && rules.admits(attempt, actor).unwrap_or_else(|obstacle| {
+            && lock(&self.rules).admits(attempt, actor).unwrap_or_else(|obstacle| {
                 self.stop(*obstacle);
                 false
             })
@@ -177,8 +177,9 @@ impl Guard {
             Err(Unwatchable { reason, remedy }) if job.is_isolated() => {
                 let remedy = remedy.map(|remedy| format!("{remedy}; otherwise, ")).unwrap_or_default();
                 return Err(Error::Refused(format!(
-                    "the job cannot be kept from your servers and files, because it cannot be watched here: {reason}
-                     {remedy}add --no-isolate, but only where it can harm nothing, as in a container without a                      network or any volume"
+                    "the job cannot be kept from your servers and files, because it cannot be watched here: {reason}\n\
+                     {remedy}add --no-isolate, but only where it can harm nothing, as in a container without a \
+                     network or any volume"
                 )));
             }
             Err(Unwatchable { reason, remedy }) => {
@@ -259,7 +260,12 @@ impl Guard {
 
     /// Returns `true`, once, if the runs so far are void, and the audit must start again.
     pub(crate) fn take_restart(&self) -> bool {
-        std::mem::take(&mut lock(&self.shared.files).needs_restart)
+        let restarts = std::mem::take(&mut lock(&self.shared.files).needs_restart);
+        if restarts {
+            // A refusal that still applies will recur.
+            lock(&self.shared.activity).refused_writes.clear();
+        }
+        restarts
     }
 
     /// Stops the audit if a refused write may have caused the failure that it has found.

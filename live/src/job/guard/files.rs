@@ -151,10 +151,11 @@ impl Files {
         } else if is_bytecode(&path) {
             self.has_refused_bytecode = true;
             Outcome::Ruled(Ruling::Refuse)
-        } else if self.needs_restart
-            || self.inclusions < INCLUSIONS_MAX && view::include(&mut self.contents, &path)
-        {
-            self.inclusions += usize::from(!std::mem::replace(&mut self.needs_restart, true));
+        } else if self.needs_restart {
+            // The run is void in any case.
+            Outcome::Ruled(Ruling::Refuse)
+        } else if self.inclusions < INCLUSIONS_MAX && view::include(&mut self.contents, &path) {
+            (self.inclusions, self.needs_restart) = (self.inclusions + 1, true);
             Outcome::Ruled(Ruling::Refuse)
         } else {
             Outcome::Reported(path)

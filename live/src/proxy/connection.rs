@@ -1,23 +1,21 @@
 //! Forwards one TCP connection. Each direction has a reader and a writer, so that delays do not accumulate.
 
 use std::io::{self, Read, Write};
+use std::mem;
 use std::net::{Shutdown, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, OnceLock, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::tapped::{Arrival, Part, Tapped};
 use super::{Peer, Route, Shared, Source, connect};
 use crate::process::{background, lock};
 use crate::tap::Interference;
-use crate::wire::uninterrupted;
 
 const CHUNK_BYTES: usize = 16 << 10;
 /// The number of held chunks at which the sender gets backpressure.
 const QUEUED_CHUNKS: usize = 256;
-/// The time for which the start of a request waits for its end, so that the server does not run it out of turn.
-const PARTIAL_REQUEST: Duration = Duration::from_millis(50);
 
 pub(super) struct Connection {
     caller: TcpStream,
@@ -125,16 +123,17 @@ impl Connection {
             let is_open = match (&self.tapped, direction) {
                 (Some(tapped), Direction::Request) => {
                     let mut parts = tapped.requests(&bytes);
-                    let first = &mut parts[0];
-                    first.bytes.splice(..0, partial.drain(..));
-                    // The start of a request is kept back if its end is about to follow. See `PARTIAL_REQUEST`.
-                    if first.requests.is_empty()
-                        && first.bytes.len() < CHUNK_BYTES
-                        && tapped.has_partial_request()
-                        && self.caller_sends_more()
-                    {
-                        partial = parts.remove(0).bytes;
+                    // The start of a request waits for its end, so that the server does not run it out of turn. A
+                    // client expects no response before that, however long it takes.
+                    partial.append(&mut parts[0].bytes);
+                    if length == 0 {
+                        if !partial.is_empty() {
+                            self.forward(direction, mem::take(&mut partial), None, queue);
+                        }
+                    } else if parts[0].requests.is_empty() && tapped.has_partial_request() {
+                        continue;
                     }
+                    parts[0].bytes = mem::take(&mut partial);
                     self.forward_requests(tapped, parts, queue)
                 }
                 (Some(tapped), Direction::Response) if !tapped.responses(&bytes) => return self.close(),
@@ -144,15 +143,6 @@ impl Connection {
                 return;
             }
         }
-    }
-
-    /// Waits briefly for more bytes from the caller, and returns `true` if there are any.
-    fn caller_sends_more(&self) -> bool {
-        let peeked = self
-            .caller
-            .set_read_timeout(Some(PARTIAL_REQUEST))
-            .and_then(|()| uninterrupted(|| self.caller.peek(&mut [0])));
-        self.caller.set_read_timeout(None).is_ok() && matches!(peeked, Ok(1))
     }
 
     /// Queues the parts of a chunk with their faults. Returns `false` if the connection has ended.

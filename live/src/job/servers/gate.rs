@@ -300,3 +300,51 @@ impl Observer for Gate {
         self.changed.notify_all();
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read, Write};
+    use std::net::{Ipv4Addr, TcpListener};
+
+    use super::*;
+    use crate::process::poll;
+    use crate::proxy::{Listener, Network, Peer, Route, Source, connect};
+
+    /// Some drivers write each message by itself. The server runs a statement at its `Execute`, and keeps its
+    /// locks until the `Sync`.
+    #[test]
+    fn a_statement_is_held_even_if_its_sync_comes_late() {
+        let (server, listener) =
+            (TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap(), Listener::bind().unwrap());
+        let (gate, mut network) = (Arc::new(Gate::new(vec![Server::Postgres], 0)), Network::default());
+        let (peer, proxy_port, port) = (Peer::Client(0), listener.port, server.local_addr().unwrap().port());
+        network.tap(peer, gate.clone());
+        network
+            .serve(listener, Route { source: Source::Known(peer), node: 0, port, rewrites: Vec::new() })
+            .unwrap();
+        network.attach(0);
+        gate.close();
+
+        let message =
+            |kind: &[u8], body: &[u8]| [kind, &(body.len() as u32 + 4).to_be_bytes(), body].concat();
+        let (mut client, login) = (connect(proxy_port).unwrap(), message(b"", b"\0\x03\0\0\0"));
+        client.write_all(&login).unwrap();
+        let (mut received, _) = server.accept().unwrap();
+        received.read_exact(&mut vec![0; login.len()]).unwrap();
+        let statement =
+            [message(b"P", b"\0DELETE FROM tasks\0\0\0"), message(b"B", &[0; 8]), message(b"E", &[0; 5])]
+                .concat();
+        client.write_all(&statement).unwrap();
+        received.set_read_timeout(Some(Duration::from_millis(300))).unwrap();
+        assert!(received.read(&mut [0]).is_err(), "the statement has passed the gate");
+
+        let sync = message(b"S", b"");
+        client.write_all(&sync).unwrap();
+        assert!(poll(Duration::from_secs(30), || gate.log().exchanges.len() == 1));
+        gate.grant(0);
+        let mut forwarded = vec![0; statement.len() + sync.len()];
+        received.set_read_timeout(None).unwrap();
+        received.read_exact(&mut forwarded).unwrap();
+        assert_eq!(forwarded, [statement, sync].concat());
+    }
+}

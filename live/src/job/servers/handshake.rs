@@ -119,4 +119,12 @@ impl Decoder for HandshakeWatcher {
     fn responses(&mut self, chunk: &[u8]) -> Vec<Response> {
         self.decoder.responses(chunk)
     }
+
+    fn has_partial_request(&self) -> bool {
+        self.decoder.has_partial_request()
+    }
+
+    fn omitted_responses(&mut self, last_id: u64) -> Vec<Response> {
+        self.decoder.omitted_responses(last_id)
+    }
 }

@@ -20,8 +20,9 @@ use crate::wire::{Decoder, Request, Response};
 /// groups are its name, its number and its unit. The number is missing if the value is a bound parameter.
 static SETTING: LazyLock<Regex> = LazyLock::new(|| {
     let names = "idle_in_transaction_session|idle_session|transaction|wait";
-    let pattern =
-        format!(r"(?i)\b({names})_timeout'?\s*(?:=|to\b|,|\x00)\s*'?(?:([0-9]+)\s*(ms|s|min|h|d)?|[$?])");
+    let number = r"(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:e[+-]?[0-9]+)?";
+    let value = format!(r#"['"]?\s*(?:({number})\s*(?:(us|ms|s|min|h|d)\b)?|[$?])"#);
+    let pattern = format!(r"(?i)\b({names})_timeout'?\s*(?:=|to\b|,|\x00)\s*{value}");
     Regex::new(&pattern).expect("the pattern is valid")
 });
 
@@ -44,15 +45,17 @@ impl Timers {
         for setting in SETTING.captures_iter(text) {
             // MySQL's `wait_timeout` is in seconds, and PostgreSQL's settings are in milliseconds.
             let default_unit = if setting[1].eq_ignore_ascii_case("wait") { "s" } else { "ms" };
-            let unit_ms: u64 = match setting.get(3).map_or(default_unit, |unit| unit.as_str()) {
-                "ms" => 1,
-                "s" => 1_000,
-                "min" => 60_000,
-                "h" => 3_600_000,
-                _ => 86_400_000,
+            let unit_ms = match setting.get(3).map_or(default_unit, |unit| unit.as_str()) {
+                "us" => 0.001,
+                "ms" => 1.0,
+                "s" => 1_000.0,
+                "min" => 60_000.0,
+                "h" => 3_600_000.0,
+                _ => 86_400_000.0,
             };
-            let number = setting.get(2).and_then(|digits| digits.as_str().parse::<u64>().ok());
-            let length = number.map(|number| Duration::from_millis(number.saturating_mul(unit_ms)));
+            // PostgreSQL accepts a fraction, as in `'20.5s'`, and rounds the result to milliseconds.
+            let number = setting.get(2).and_then(|digits| digits.as_str().parse::<f64>().ok());
+            let length = number.map(|number| Duration::from_millis((number * unit_ms).round() as u64));
             let needs_transaction = setting[1].to_lowercase().contains("transaction");
             // Zero turns a timeout off.
             if length != Some(Duration::ZERO) {
@@ -91,6 +94,14 @@ impl Decoder for TimerWatcher {
     fn responses(&mut self, chunk: &[u8]) -> Vec<Response> {
         self.decoder.responses(chunk)
     }
+
+    fn has_partial_request(&self) -> bool {
+        self.decoder.has_partial_request()
+    }
+
+    fn omitted_responses(&mut self, last_id: u64) -> Vec<Response> {
+        self.decoder.omitted_responses(last_id)
+    }
 }
 
 #[cfg(test)]
@@ -118,6 +129,25 @@ mod tests {
             );
             let outside = timers.within(Duration::from_secs(30), false);
             assert_eq!(outside.is_some(), seconds.is_some() && !text.contains("transaction"), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_length_can_have_a_fraction_or_an_exponent() {
+        for (value, milliseconds) in [
+            ("'20.5s'", 20_500),
+            ("'15.0s'", 15_000),
+            ("'0.25 min'", 15_000),
+            ("'.5s'", 500),
+            ("2500.4", 2_500),
+            ("'1e4'", 10_000),
+            ("'3000000us'", 3_000),
+            ("\"2s\"", 2_000),
+        ] {
+            let timers = Timers::default();
+            timers.scan(&format!("SET idle_in_transaction_session_timeout = {value}"));
+            let length = timers.within(Duration::from_secs(30), true);
+            assert_eq!(length, Some(Duration::from_millis(milliseconds)), "{value}");
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::decoder::{PREPARE, QUERY, QUIT};
 use super::packet::capability::{DEPRECATE_EOF, QUERY_ATTRIBUTES};
-use super::packet::{Fields, frame, take};
+use super::packet::{Fields, frame, packet_count, take};
 use super::reply::{Expected, Reply};
 use crate::wire::Editor;
 
@@ -34,8 +34,10 @@ impl Editor for Messages {
             }
             // Edits the SQL after `start`. Returns `None` if the payload begins otherwise, or is not UTF-8.
             let with_sql = |start: &[u8]| {
-                let sql = str::from_utf8(payload.strip_prefix(start)?).ok()?;
-                Some(frame(0, start, edit(sql).as_bytes()))
+                let sql = edit(str::from_utf8(payload.strip_prefix(start)?).ok()?);
+                // The response continues the numbers of the packets, and the client checks them.
+                (packet_count(start.len() + sql.len()) == packet_count(payload.len()))
+                    .then(|| frame(0, start, sql.as_bytes()))
             };
             let edited = match sequence {
                 0 if payload == [QUIT as u8] => {
@@ -67,5 +69,33 @@ impl Editor for Messages {
                 return Some(self.reply.take()?.error.map_or(Ok(()), |(_, message)| Err(message)));
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::packet::CONTINUED;
+    use super::*;
+
+    /// Returns the length and the number of each packet that is forwarded for a query with a payload of this
+    /// length, if the edit adds one byte.
+    fn forwarded(length: usize) -> Vec<(usize, u8)> {
+        let mut editor = Messages::default();
+        editor.edit(&frame(1, &[0; 4], &[]), &str::to_owned);
+        let query = frame(0, &[QUERY as u8], &vec![b' '; length - 1]);
+        let packets = editor.edit(&query, &|sql| format!("{sql};"));
+        let (mut rest, mut headers) = (Fields(&packets), Vec::new());
+        while let Some((length, sequence)) = rest.int(3).zip(rest.int(1)) {
+            headers.push((rest.bytes(length).unwrap().len(), sequence as u8));
+        }
+        headers
+    }
+
+    #[test]
+    fn a_large_payload_keeps_its_number_of_packets() {
+        assert_eq!(forwarded(10), [(11, 0)]);
+        assert_eq!(forwarded(CONTINUED - 1), [(CONTINUED - 1, 0)]);
+        assert_eq!(forwarded(CONTINUED), [(CONTINUED, 0), (1, 1)]);
+        assert_eq!(frame(255, &vec![0; CONTINUED], &[])[4 + CONTINUED..], [0, 0, 0, 0]);
     }
 }

@@ -35,9 +35,21 @@ pub(super) fn take(buffer: &mut Vec<u8>) -> Option<(u8, Vec<u8>)> {
     Some(packet)
 }
 
-/// Returns the packet whose payload has these two parts.
-pub(super) fn frame(sequence: u8, start: &[u8], rest: &[u8]) -> Vec<u8> {
-    [&(start.len() + rest.len()).to_le_bytes()[..3], &[sequence], start, rest].concat()
+/// Returns the number of packets for a payload of this length. The last one is never full, and can be empty.
+pub(super) fn packet_count(length: usize) -> usize {
+    length / CONTINUED + 1
+}
+
+/// Returns the packets of the payload that has these two parts, numbered from `sequence`.
+pub(super) fn frame(mut sequence: u8, start: &[u8], rest: &[u8]) -> Vec<u8> {
+    let (payload, mut packets) = ([start, rest].concat(), Vec::new());
+    for part in payload.chunks(CONTINUED).chain([&[][..]]).take(packet_count(payload.len())) {
+        packets.extend_from_slice(&part.len().to_le_bytes()[..3]);
+        packets.push(sequence);
+        packets.extend_from_slice(part);
+        sequence = sequence.wrapping_add(1);
+    }
+    packets
 }
 
 /// The unread part of a payload. Methods return `None` if it ends too early.

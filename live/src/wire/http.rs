@@ -5,14 +5,14 @@ use serde_json::Value;
 
 const MAX_HEADERS: usize = 64;
 
-/// A request or response. It is complete with its first JSON value, because a watch's body never ends.
+/// A request or response.
 #[derive(Clone, Default)]
 pub(crate) struct Parsed {
     /// The method of a request.
     pub(crate) method: String,
     /// The path of a request, or the status of a response.
     pub(crate) start: String,
-    /// The first value, or `Null` if the body is not JSON.
+    /// The body, or `Null` if it is not one JSON value.
     pub(crate) body: Value,
     /// The body as text.
     pub(crate) text: String,
@@ -21,6 +21,11 @@ pub(crate) struct Parsed {
 }
 
 impl Parsed {
+    /// Returns the value of a header, whose name must be in lower case.
+    pub(crate) fn header(&self, name: &str) -> Option<&str> {
+        self.headers.iter().find(|(own, _)| own == name).map(|(_, value)| value.as_str())
+    }
+
     /// Returns the name and the value of each cookie that a response sets.
     pub(crate) fn cookies(&self) -> impl Iterator<Item = (&str, &str)> {
         let lines = self.headers.iter().filter(|(name, _)| name == "set-cookie");
@@ -38,6 +43,10 @@ pub(crate) struct Parser {
     head: Option<Parsed>,
     /// The part of the current body that has arrived, without the framing of its chunks.
     body: Vec<u8>,
+    /// Whether a message is complete with its first JSON object.
+    ends_at_first_object: bool,
+    /// Whether the current request has asked for `100 Continue`, and has not been given it.
+    expects_continue: bool,
 }
 
 /// The part of a message that the next bytes belong to.
@@ -54,33 +63,51 @@ enum Part {
 }
 
 impl Parser {
+    /// Returns a parser for bodies that may never end, such as that of a watch. It returns each message with
+    /// its first JSON object, and drops the rest.
+    pub(crate) fn of_streams() -> Parser {
+        Parser { ends_at_first_object: true, ..Parser::default() }
+    }
+
     /// Appends the messages that this chunk completes. Returns `None` for bytes that are not HTTP.
     pub(crate) fn parse(&mut self, chunk: &[u8], messages: &mut Vec<Parsed>) -> Option<()> {
         self.buffer.extend(chunk);
         while let Status::Complete((length, next)) = self.step()? {
             self.buffer.drain(..length);
             self.part = next;
-            let value =
-                serde_json::Deserializer::from_slice(&self.body).into_iter().next().and_then(Result::ok);
-            if value.as_ref().is_some_and(Value::is_object) || matches!(next, Part::Head) {
-                let text = String::from_utf8_lossy(&std::mem::take(&mut self.body)).into_owned();
-                messages.extend(self.head.take().map(|head| Parsed {
-                    body: value.unwrap_or_default(),
-                    text,
-                    ..head
-                }));
+            if self.ends_at_first_object && self.cut_after_object() || matches!(next, Part::Head) {
+                messages.extend(self.take_message());
             }
         }
         Some(())
     }
 
     /// Ends the connection, and returns the unfinished message. A body without a length ends in this way.
-    pub(crate) fn finish(self) -> Option<Parsed> {
-        let (body, text) = (
-            serde_json::from_slice(&self.body).unwrap_or_default(),
-            String::from_utf8_lossy(&self.body).into_owned(),
-        );
-        Some(Parsed { body, text, ..self.head? })
+    pub(crate) fn finish(mut self) -> Option<Parsed> {
+        self.take_message()
+    }
+
+    /// Returns `true`, once, if the client waits for `100 Continue` before it sends the body of its request.
+    pub(crate) fn take_expectation(&mut self) -> bool {
+        std::mem::take(&mut self.expects_continue)
+    }
+
+    /// Removes whatever follows the first JSON object of the body. Returns `false` if there is none yet.
+    fn cut_after_object(&mut self) -> bool {
+        let mut values = serde_json::Deserializer::from_slice(&self.body).into_iter();
+        let end = matches!(values.next(), Some(Ok(Value::Object(_)))).then(|| values.byte_offset());
+        end.map(|end| self.body.truncate(end)).is_some()
+    }
+
+    /// Returns the current message with the body so far, unless it has already been returned.
+    fn take_message(&mut self) -> Option<Parsed> {
+        let bytes = std::mem::take(&mut self.body);
+        self.expects_continue = false;
+        self.head.take().map(|head| Parsed {
+            body: serde_json::from_slice(&bytes).unwrap_or_default(),
+            text: String::from_utf8_lossy(&bytes).into_owned(),
+            ..head
+        })
     }
 
     /// Parses one part. Returns the number of bytes that it has read and the part that follows them, or `None` for
@@ -93,7 +120,7 @@ impl Parser {
             Part::Head => return self.head(),
             Part::Body(left) => {
                 let length = left.min(self.buffer.len());
-                self.body.extend(&self.buffer[..length]);
+                self.body.extend_from_slice(&self.buffer[..length]);
                 Some((length, Part::Body(left - length)))
             }
             Part::ChunkSize => {
@@ -135,6 +162,10 @@ impl Parser {
             let Some(length) = complete(request.parse(&self.buffer).ok()?) else {
                 return Some(Status::Partial);
             };
+            self.expects_continue = request.headers.iter().any(|header| {
+                header.name.eq_ignore_ascii_case("expect")
+                    && header.value.eq_ignore_ascii_case(b"100-continue")
+            });
             self.head = Some(Parsed {
                 method: request.method?.to_owned(),
                 start: request.path?.to_owned(),
@@ -169,4 +200,26 @@ fn first_body_part(headers: &[Header], default_length: usize) -> Option<Part> {
         (None, Some(length)) => Part::Body(str::from_utf8(length.value).ok()?.parse().ok()?),
         (None, None) => Part::Body(default_length),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the text of each body that is complete after each chunk.
+    fn bodies(mut parser: Parser, chunks: &[&str]) -> Vec<Vec<String>> {
+        let complete = |chunk: &&str| {
+            let mut messages = Vec::new();
+            parser.parse(chunk.as_bytes(), &mut messages).unwrap();
+            messages.into_iter().map(|message| message.text).collect()
+        };
+        chunks.iter().map(complete).collect()
+    }
+
+    #[test]
+    fn only_a_stream_ends_at_its_first_object() {
+        let chunks = ["POST /bulk HTTP/1.1\r\nContent-Length: 16\r\n\r\n{\"a\":1}\n", "{\"b\":2}\n"];
+        assert_eq!(bodies(Parser::default(), &chunks), [vec![], vec!["{\"a\":1}\n{\"b\":2}\n"]]);
+        assert_eq!(bodies(Parser::of_streams(), &chunks), [vec!["{\"a\":1}"], vec![]]);
+    }
 }

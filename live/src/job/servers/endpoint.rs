@@ -11,14 +11,18 @@
 //! GET /orders/7                                   no effect
 //! ```
 //!
+//! Many APIs refuse a key that comes again with another body, and others ignore the new body. The endpoint does
+//! the latter, because a refusal could hide a race, and records the call in [`Effects::reused_keys`].
+//!
 //! This file also has [`Calls`], the gate's decoder for HTTP, and [`Listening`], a small TCP server.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 
 use fencepost_scenarios::internal::job::CannedResponse;
+use serde_json::Value;
 
 use crate::process::{background, lock};
 use crate::proxy::connect;
@@ -60,20 +64,19 @@ impl<T> Drop for Listening<T> {
 }
 
 /// The ends of the names that APIs give to an idempotency key, in lower case and without punctuation.
-const KEY_NAMES: [&str; 8] = [
-    "idempotencykey",
-    "idempotencekey",
-    "idempotencytoken",
-    "paypalrequestid",
-    "repeatabilityrequestid",
-    "amznclienttoken",
-    "clientrequesttoken",
-    "messagededuplicationid",
-];
+const STRICT_KEY_NAMES: [&str; 5] =
+    ["idempotencykey", "idempotencekey", "idempotencytoken", "amznclienttoken", "clientrequesttoken"];
+/// The same for APIs that need not refuse a key which comes again with another body.
+const LENIENT_KEY_NAMES: [&str; 3] = ["paypalrequestid", "repeatabilityrequestid", "messagededuplicationid"];
+
+/// Returns a call's idempotency key, under any usual name.
+fn idempotency_key(call: &Parsed) -> Option<String> {
+    key_named(call, &[&STRICT_KEY_NAMES[..], &LENIENT_KEY_NAMES].concat())
+}
 
 /// Returns the idempotency key in a call's headers, in a top-level field of its JSON, or in its query or
 /// form. A nested field does not count, because it is only data to the API, as in `metadata`.
-fn idempotency_key(call: &Parsed) -> Option<String> {
+fn key_named(call: &Parsed, names: &[&str]) -> Option<String> {
     let headers = call.headers.iter().map(|(name, value)| (name.as_str(), value.clone()));
     let fields = call.body.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
     let fields =
@@ -87,9 +90,21 @@ fn idempotency_key(call: &Parsed) -> Option<String> {
         .flat_map(|encoded| encoded.split('&'))
         .filter_map(|pair| pair.split_once('='));
     let is_key =
-        |name: &str| KEY_NAMES.iter().any(|end| name.to_lowercase().replace(['-', '_'], "").ends_with(end));
+        |name: &str| names.iter().any(|end| name.to_lowercase().replace(['-', '_'], "").ends_with(end));
     let mut all = headers.chain(fields).chain(pairs.map(|(name, value)| (name, value.to_owned())));
     all.find(|(name, value)| is_key(name) && !value.is_empty()).map(|(_, value)| value)
+}
+
+/// Returns what a call's body says, without the order of its fields or the random boundary between its parts.
+fn parameters(call: &Parsed) -> Value {
+    let boundary = call.header("content-type").and_then(|kind| kind.split_once("boundary="));
+    let mut parts: Vec<&str> = match boundary {
+        _ if !call.body.is_null() => return call.body.clone(),
+        Some((_, boundary)) => call.text.split(boundary.trim_matches('"')).collect(),
+        None => call.text.split('&').collect(),
+    };
+    parts.sort_unstable();
+    parts.into()
 }
 
 /// Returns a random UUID of version 4.
@@ -113,12 +128,21 @@ struct ScopedKey {
     key: String,
 }
 
+/// The first call with an idempotency key.
+struct FirstUse {
+    parameters: Value,
+    /// Its response, which each repetition gets too.
+    response: String,
+}
+
 /// The effects of the calls so far.
 #[derive(Default)]
 pub(crate) struct Effects {
     pub(crate) calls: Vec<Call>,
-    /// The response to the first call with each idempotency key, which each repetition gets too.
-    first_responses: BTreeMap<ScopedKey, String>,
+    first_uses: BTreeMap<ScopedKey, FirstUse>,
+    /// The method and the path of each call that a strict API would have refused, because its idempotency key
+    /// had been used with another body.
+    pub(crate) reused_keys: BTreeSet<String>,
     /// The bodies of `--http-response`.
     pub(crate) canned: Vec<CannedResponse>,
     /// Whether each `POST` and `PATCH` counts as if its body were its idempotency key. This tests such a fix.
@@ -127,7 +151,7 @@ pub(crate) struct Effects {
 
 impl Effects {
     pub(crate) fn forget_calls(&mut self) {
-        (self.calls, self.first_responses) = Default::default();
+        (self.calls, self.first_uses, self.reused_keys) = Default::default();
     }
 
     /// Returns the canned body with the longest path that matches a call, or else the `default`.
@@ -145,11 +169,15 @@ impl Effects {
             .then(|| call.text.clone());
         let key =
             derived.or_else(|| idempotency_key(&call)).map(|key| ScopedKey { path: call.start.clone(), key });
-        if let Some(response) = key.as_ref().and_then(|key| self.first_responses.get(key)) {
-            return response.clone();
+        let target = format!("{} {}", call.method, call.start);
+        if let Some(first) = key.as_ref().and_then(|key| self.first_uses.get(key)) {
+            let is_strict = call.method != "GET" && key_named(&call, &STRICT_KEY_NAMES).is_some();
+            if is_strict && first.parameters != parameters(&call) {
+                self.reused_keys.insert(target);
+            }
+            return first.response.clone();
         }
 
-        let target = format!("{} {}", call.method, call.start);
         match call.method.as_str() {
             "GET" | "HEAD" | "OPTIONS" => return self.respond(&call, "{}"),
             // These are idempotent by definition, so only the last one for a path counts.
@@ -159,7 +187,8 @@ impl Effects {
         self.calls.push(Call { target, body: call.text.clone() });
         let response = self.respond(&call, r#"{"id": "{{uuid}}"}"#);
         if let Some(key) = key {
-            self.first_responses.insert(key, response.clone());
+            self.first_uses
+                .insert(key, FirstUse { parameters: parameters(&call), response: response.clone() });
         }
         response
     }
@@ -175,10 +204,7 @@ pub(crate) fn serve(mut stream: TcpStream, effects: &Mutex<Effects>) {
         for call in calls.drain(..) {
             let has_body = call.method != "HEAD";
             // PHP's streams read to the end of the connection, whatever the length.
-            let is_last = call
-                .headers
-                .iter()
-                .any(|(name, value)| name == "connection" && value.eq_ignore_ascii_case("close"));
+            let is_last = call.header("connection").is_some_and(|value| value.eq_ignore_ascii_case("close"));
             let body = Some(lock(effects).apply(call)).filter(|_| has_body).unwrap_or_default();
             let head = format!(
                 "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: {}",
@@ -188,6 +214,9 @@ pub(crate) fn serve(mut stream: TcpStream, effects: &Mutex<Effects>) {
             if is_last {
                 return;
             }
+        }
+        if parser.take_expectation() {
+            let _ = stream.write_all(b"HTTP/1.1 100 Continue\r\n\r\n");
         }
     }
 }
@@ -299,5 +328,56 @@ mod tests {
         let first = call("POST", Some("k"));
         assert_eq!((first.effects, call("POST", Some("k"))), (4, first.clone()));
         assert_ne!(call("POST", Some("other")).response, first.response);
+    }
+
+    #[test]
+    fn a_key_that_comes_again_with_another_body_is_recorded() {
+        let is_reused = |name: &str, bodies: [(&str, &str); 2]| {
+            let mut effects = Effects::default();
+            for (kind, text) in bodies {
+                effects.apply(Parsed {
+                    method: "POST".into(),
+                    start: "/charges".into(),
+                    body: serde_json::from_str(text).unwrap_or_default(),
+                    text: text.into(),
+                    headers: vec![(name.into(), "k".into()), ("content-type".into(), kind.into())],
+                });
+            }
+            assert_eq!(effects.calls.len(), 1);
+            effects.reused_keys.contains("POST /charges")
+        };
+        for (bodies, expected) in [
+            ([("", r#"{"amount": 100}"#), ("", r#"{"amount": 250}"#)], true),
+            ([("", "amount=100"), ("", "amount=250")], true),
+            ([("", r#"{"a": 1, "b": 2}"#), ("", r#"{"b":2,"a":1}"#)], false),
+            ([("", "a=1&b=2"), ("", "b=2&a=1")], false),
+            (
+                [
+                    ("multipart/mixed; boundary=x1", "--x1 a --x1--"),
+                    ("multipart/mixed; boundary=y2", "--y2 a --y2--"),
+                ],
+                false,
+            ),
+        ] {
+            assert_eq!(is_reused("idempotency-key", bodies), expected, "{bodies:?}");
+            assert!(!is_reused("paypal-request-id", bodies));
+        }
+    }
+
+    #[test]
+    fn a_client_that_expects_continue_gets_it_and_then_sends_a_large_body() {
+        let endpoint = Listening::start(serve).unwrap();
+        let body = format!("{{\"lines\": [{}0]}}", "1234567,".repeat(1 << 18));
+        let mut stream = connect(endpoint.port).unwrap();
+        // Parsing the body again after each chunk takes far longer.
+        stream.set_read_timeout(Some(std::time::Duration::from_secs(20))).unwrap();
+        let headers = format!("Expect: 100-continue\r\nConnection: close\r\nContent-Length: {}", body.len());
+        write!(stream, "POST /bulk HTTP/1.1\r\n{headers}\r\n\r\n").unwrap();
+        let (mut interim, mut response) = ([0; 25], String::new());
+        stream.read_exact(&mut interim).unwrap();
+        assert_eq!(&interim, b"HTTP/1.1 100 Continue\r\n\r\n");
+        stream.write_all(body.as_bytes()).unwrap();
+        stream.read_to_string(&mut response).unwrap();
+        assert!(response.starts_with("HTTP/1.1 200") && lock(&endpoint.state).calls[0].body == body);
     }
 }

@@ -7,13 +7,20 @@ use super::method::{Method, failure};
 use crate::wire::http::{Parsed, Parser};
 use crate::wire::{Decoder, Request, Response};
 
-#[derive(Default)]
 pub(super) struct Connection {
     is_broken: bool,
     sent: Parser,
     received: Parser,
     last_id: u64,
     pending: VecDeque<(u64, Method)>,
+}
+
+impl Default for Connection {
+    fn default() -> Self {
+        // Both directions of a watch or a keep-alive can be streams.
+        let (sent, received) = (Parser::of_streams(), Parser::of_streams());
+        Connection { is_broken: false, sent, received, last_id: 0, pending: VecDeque::new() }
+    }
 }
 
 impl Decoder for Connection {

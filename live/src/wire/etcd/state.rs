@@ -96,7 +96,7 @@ struct Client {
 
 impl Client {
     fn connect(port: u16) -> Option<Self> {
-        Some(Self { stream: connect(port)?, parser: Parser::default() })
+        Some(Self { stream: connect(port)?, parser: Parser::of_streams() })
     }
 
     /// Calls a method. Returns `None` unless it succeeds, which the response shows by its `header`.

@@ -382,8 +382,27 @@ fn a_lock_that_is_set_without_nx_is_a_gap() {
 }
 
 #[test]
+fn a_command_that_compares_the_value_acts_only_for_the_holder() {
+    for release in ["DELEX k IFEQ", "DELIFEQ k"] {
+        let [by_a, by_b] = ["a1", "b1"].map(|value| format!("{release} {value}"));
+        let (a, b) = ("SET k a1 NX EX 2", "SET k b1 NX EX 9");
+        let healthy = monitor(&[(0, "a", a), (1, "a", &by_a), (2, "b", b), (3, "b", &by_b)]);
+        assert!(crate::passes(&healthy), "{release}: {:?}", healthy.blind_spots);
+        let late = monitor(&[(0, "a", a), (3, "b", b), (4, "a", &by_a), (5, "b", &by_b)]);
+        assert_eq!((late.double_holders(), late.blind_spots), (1, vec![]), "{release}");
+    }
+    let renewed = monitor(&[
+        (0, "a", "SET k a1 NX EX 2"),
+        (1, "a", "SET k a1 IFEQ a1 EX 9"),
+        (4, "b", "SET k b1 NX EX 9"),
+        (5, "a", "DELIFEQ k a1"),
+    ]);
+    assert_eq!(renewed.holders.unwrap().grants, 1);
+}
+
+#[test]
 fn a_holder_that_names_its_value_was_not_released_by_its_neighbour() {
-    for sign in ["DELEX k IFEQ a1", "SET k a1 XX EX 9"] {
+    for sign in ["DELEX k IFEQ a1", "DELIFEQ k a1", "SET k a1 XX EX 9", "SET k a1 IFEQ a1 EX 9"] {
         let stolen = [
             (0, "a:1", "SET k a1 NX EX 9"),
             (1, "a:2", "DEL k"),

@@ -144,6 +144,8 @@ impl Keys {
     fn apply_command(&mut self, command: &Command, origin: &Command, is_absent: bool) {
         let (name, is_tracked) = (command.key(1), self.keys.contains_key(&command.key(1)));
         let has = |flag: &str| command.words.iter().skip(3).any(|word| word.eq_ignore_ascii_case(flag));
+        let compares_own_value =
+            |pair: &[String]| pair[0].eq_ignore_ascii_case("ifeq") && pair[1] == command.word(2);
         match command.word(0) {
             "set" | "setnx" if is_absent || has("nx") || command.word(0) == "setnx" => {
                 self.key(name).claim(origin, command.word(2), expiry_us(command), is_absent);
@@ -170,6 +172,17 @@ impl Keys {
             // `DELEX k IFEQ v` deletes the key only if it has that value, as a release script does.
             "delex" if command.word(2).eq_ignore_ascii_case("ifeq") => {
                 self.key(name).compare(origin, command.word(3), None, true);
+            }
+            // Valkey's name for the same command.
+            "delifeq" => self.key(name).compare(origin, command.word(2), None, true),
+            // `SET k v IFEQ v` renews the key only if it has that value, as a renewal script does.
+            "set" if command.words.get(3..).unwrap_or_default().windows(2).any(compares_own_value) => {
+                let key = self.key(name);
+                let is_held = key.has_value(command.word(2)) && key.is_live(origin.time_us);
+                key.compare(origin, command.word(2), None, false);
+                if is_held && !has("keepttl") {
+                    key.expiry_us = expiry_us(command);
+                }
             }
             // A `SET` of an existing key or of the holder's value is a renewal.
             "set" if has("xx") || self.keys[&name].has_value(command.word(2)) => {
@@ -429,7 +442,7 @@ impl Key {
 }
 
 /// Returns the host of an address such as `10.0.0.1:4000`.
-fn host(client: &str) -> Option<&str> {
+pub(super) fn host(client: &str) -> Option<&str> {
     client.rsplit_once(':').map(|(host, _port)| host)
 }
 

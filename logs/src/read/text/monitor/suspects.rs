@@ -45,7 +45,8 @@ const OTHER_WRITES: &[&str] = &[
 ];
 /// Writes that also keep statistics, so that a name such as `lock:count` means nothing.
 const INCREMENTS: &[&str] = &["incr", "incrby", "hincrby", "zincrby"];
-const REMOVALS: &[&str] = &["del", "unlink", "getdel", "delex", "hdel", "hgetdel", "srem", "zrem", "lrem"];
+const REMOVALS: &[&str] =
+    &["del", "unlink", "getdel", "delex", "delifeq", "hdel", "hgetdel", "srem", "zrem", "lrem"];
 /// Number of recent values of conditional writes that are remembered for each key.
 const VALUES_MAX: usize = 4;
 /// Number of connections that may have written a key and not yet removed it. With more, it is taken for a

@@ -387,13 +387,9 @@ impl Clock {
         else {
             return false;
         };
-        let time = DateTime::from_timestamp_nanos(ns);
-        // A file with several hosts goes back for other reasons, so only the usual dates count there: a
-        // Sunday in October in Europe, in November in North America, and in April in Australia.
-        let is_usual_date =
-            scale == Scale::Local && time.weekday() == Weekday::Sun && [4, 10, 11].contains(&time.month());
+        // A file with several hosts goes back for other reasons, so only the usual dates count there.
         let is_one_host = !context.labels.files.is_empty() && !context.has_spans && self.has_advanced;
-        repeats_an_hour(previous_ns, ns) && (is_usual_date || is_one_host)
+        repeats_an_hour(previous_ns, ns) && (is_one_host || may_end_daylight_saving_time(ns, scale))
     }
 
     /// Reads a TTL, in nanoseconds. A bare number has the unit in its field's name, or else that of the
@@ -424,6 +420,19 @@ impl Clock {
         }
         context.assumptions.add("ttl", format!("in {} (--ttl-unit)", self.unit));
         *self.ttl_unit.insert(self.unit)
+    }
+}
+
+/// Returns `true` unless what a local time shows of its date rules out the usual ends of daylight saving time: the
+/// last Sunday of October in Europe, and the first of November in North America and of April in the south.
+fn may_end_daylight_saving_time(ns: i64, scale: Scale) -> bool {
+    // Where clocks go back at midnight, the repeated hour is the last of the day before.
+    let time = DateTime::from_timestamp_nanos(ns.saturating_add(DAY_NS / 24));
+    match scale {
+        Scale::Local => time.weekday() == Weekday::Sun && [4, 10, 11].contains(&time.month()),
+        // Without a year, any day of those weeks may be the Sunday.
+        Scale::Yearless => matches!((time.month(), time.day()), (10, 25..) | (4 | 11, ..=8)),
+        _ => true,
     }
 }
 

@@ -395,6 +395,31 @@ fn a_release_from_before_the_log_may_be_that_of_another_client() {
 }
 
 #[test]
+fn a_single_file_may_repeat_an_hour_unless_its_dates_rule_that_out() {
+    for (day, is_refused) in [
+        ("2026-10-25 ", true),
+        ("2026-10-26 ", false),
+        ("Oct 25 ", true),
+        ("Nov  1 ", true),
+        ("Apr  5 ", true),
+        ("Jun 14 ", false),
+        ("", true),
+    ] {
+        let lines = [
+            "02:10:00 [a] Obtained",
+            "02:25:00 [a] Dropped",
+            "02:15:00 [b] Obtained",
+            "02:30:00 [b] Dropped",
+        ];
+        let log: String = lines.iter().map(|line| format!("{day}{line} lock x\n")).collect();
+        let result = application(&log, |_| {});
+        assert_eq!(result.is_err_and(|error| error.contains("daylight saving time")), is_refused, "{day}");
+        let trusted = application(&log, |options| options.order = Some(fencepost_logs::Order::Time));
+        assert_eq!(trusted.unwrap().double_holders(), 1, "{day}");
+    }
+}
+
+#[test]
 fn other_lines_may_show_that_a_hold_spans_the_end_of_daylight_saving_time() {
     let log = |second: &str| {
         format!(

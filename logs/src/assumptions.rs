@@ -1,5 +1,6 @@
 //! What a verdict rests on: the choices made, the records used, and the gaps that may hide a violation.
 
+use crate::history::forced::ForcedUnlock;
 use crate::options::Gap;
 use crate::pattern::pattern;
 use crate::secrets::Secrets;
@@ -78,6 +79,8 @@ pub(crate) struct Assumptions {
     pub(crate) zones: Vec<(u64, String)>,
     /// The lines, in order, at which a local time goes back as when daylight saving time ends.
     pub(crate) steps_back: Vec<u64>,
+    /// The deletions that end no hold, but that an export must show.
+    pub(crate) forced_unlocks: Vec<ForcedUnlock>,
     /// The ignored lines that mention a lock.
     pub(crate) kinds: Kinds,
     /// Number of ignored records in which a client asks for a lock or waits for it.
@@ -154,6 +157,11 @@ impl Assumptions {
         self.records.used += remarks.records.used;
         remarks.records.ignored.iter().for_each(|(reason, count)| self.records.ignore(reason, *count));
         self.steps_back.extend(remarks.steps_back.iter().map(|line| line + offset));
+        self.forced_unlocks.extend(remarks.forced_unlocks.into_iter().map(|unlock| ForcedUnlock {
+            line: unlock.line + offset,
+            grant_line: unlock.grant_line + offset,
+            ..unlock
+        }));
         remarks.zones.iter().for_each(|(line, zone)| self.note_zone(line + offset, zone));
         self.kinds.absorb(remarks.kinds, offset);
         self.attempts += remarks.attempts;

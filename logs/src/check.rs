@@ -24,6 +24,7 @@ mod initial;
 mod plan;
 mod reentry;
 pub(crate) mod report;
+pub(crate) mod separation;
 mod service;
 mod stream;
 pub(crate) mod timing;
@@ -36,7 +37,7 @@ use fencepost_linear::event::{Event, F, Kind, Value};
 
 use crate::assumptions::{Assumptions, BlindSpot, Reach};
 use crate::error::{Error, Result};
-use crate::history::{amend, jepsen, order, pairing};
+use crate::history::{amend, forced, jepsen, order, pairing};
 use crate::options::{Options, Order, Unit};
 use crate::read::source::Source;
 use crate::read::{CONTINUE, Context, scan};
@@ -121,6 +122,7 @@ pub fn events(sources: &[Source<'_>], options: &Options) -> Result<Vec<Event>> {
             _ => {}
         }
     }
+    forced::insert(&mut events, &context.assumptions.forced_unlocks);
     let prepared =
         order::arrange(&mut events, options, &mut context).and_then(|_| pair(&mut events, &mut context));
     prepared.map(|()| events).map_err(|error| error.map(|message| context.labels.resolve(message)))
@@ -169,6 +171,10 @@ fn add_assumptions_and_gaps(mut report: Report, mut context: Context, options: &
             report.lacks_operations |= reach == Reach::Verdict;
         }
     }
+    // A test harness records all clients in one file, and counts the time from the start of its test.
+    let is_whole_test = (context.is_sequenced || context.is_jepsen_log)
+        && !context.has_real_times()
+        && report.holders.as_ref().is_some_and(|holders| holders.is_shared);
     let Assumptions { list: mut assumptions, records, kinds, .. } = context.assumptions;
     // These are the only assumptions that name clients and lines, whose numbers must be turned back into
     // names.
@@ -187,6 +193,8 @@ fn add_assumptions_and_gaps(mut report: Report, mut context: Context, options: &
         library,
         ttl_ns: options.ttl_ns,
         leases_assume_utc,
+        is_whole_test,
+        allows_double_holders: options.allows_double_holders,
         ..report
     }
 }

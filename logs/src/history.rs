@@ -1,5 +1,6 @@
 //! Turns events into a well-formed history: in order, split by key, and with matching completions.
 
+pub(crate) mod forced;
 pub(crate) mod jepsen;
 pub(crate) mod order;
 pub(crate) mod pairing;

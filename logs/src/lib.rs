@@ -44,7 +44,8 @@ pub use read::source::Source;
 /// Items for the other crates of Fencepost. They are not offered to users, and change without notice.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::check::report::skipped;
+    pub use crate::check::report::{fails_on_double_holders, skipped, verdict};
+    pub use crate::check::separation::{SeparateFiles, partial_locks};
     pub use crate::check::timing::{Phase, Timing, timing};
     pub use crate::pattern::pattern;
     pub use crate::secrets::{Placeholders, RawUrl, Secrets};

@@ -21,6 +21,9 @@ pub struct Options {
     pub lock_names: Option<LockNames>,
     /// The gaps that the user has declared harmless.
     pub allowed: Vec<Gap>,
+    /// Whether the user accepts double holders, as when a fence makes them harmless.
+    #[doc(hidden)]
+    pub allows_double_holders: bool,
     /// The unit of numeric timestamps.
     pub time_unit: Option<Unit>,
     /// The layout of timestamps, as a `strftime` format such as `%d/%m/%Y %T%.f`.

@@ -94,6 +94,8 @@ pub(crate) struct Context {
     pub(crate) labels: Labels,
     /// Whether one writer recorded the events in order, as Jepsen does: the input is EDN, or has an `index`.
     pub(crate) is_sequenced: bool,
+    /// Whether the input is the text that Jepsen logs.
+    pub(crate) is_jepsen_log: bool,
     /// Whether a record is a whole operation or hold, so that lines give no order.
     pub(crate) has_spans: bool,
     /// Whether a record is a whole hold.
@@ -341,6 +343,7 @@ fn scan_file(
         survey.add(record, options).and_then(|flow| if is_jepsen { STOP } else { Ok(flow) })
     })?;
     context.is_sequenced = matches!(format, Format::Edn) || survey.has("index");
+    context.is_jepsen_log = is_jepsen;
     context.has_writers |= matches!(format, Format::Text(text) if text.has_writers());
     // Records such as `{"msg":"Obtained lock x"}` need a pattern.
     if survey.has_only_messages() && options.patterns.is_empty() && !options.maps(Field::F) {

@@ -13,8 +13,9 @@ mod require;
 use std::path::{Path, PathBuf};
 
 use anyhow::bail;
+use fencepost_linear::event::Name;
 use fencepost_linear::formats::{write_edn, write_jsonl};
-use fencepost_logs::internal::Secrets;
+use fencepost_logs::internal::{Secrets, SeparateFiles, partial_locks, verdict};
 use fencepost_logs::{Error, Options, Source, Status};
 use fencepost_reports::internal::next_step;
 use fencepost_reports::numbers::wrapped;
@@ -30,9 +31,15 @@ pub(super) use arguments::Arguments;
 /// With more histories than this, only their verdicts are printed.
 const DETAILED_MAX: usize = 20;
 
+/// The end of a message that refuses to check several files one by one.
+const MERGE_OR_NOT: &str = "pass one of:\n  --merge: they are the logs of one system's hosts\n  \
+                            --no-merge: they are independent histories";
+
 /// The outputs for one history.
 struct Checked {
     exit: Exit,
+    /// The locks whose other holders may be in another file.
+    partial_locks: Vec<Name>,
     text: String,
     /// Its entry in the JSON output.
     document: Value,
@@ -59,11 +66,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         bail!("--export takes one history, but {} were given; --merge joins them", histories.len());
     }
     if !arguments.require.is_empty() && histories.len() > 1 && !arguments.no_merge {
-        bail!(
-            "--require would miss double holders across these {} files; pass one of:\n  \
-             --merge: they are the logs of one system's hosts\n  --no-merge: they are independent histories",
-            histories.len()
-        );
+        bail!("--require would miss double holders across these {} files; {MERGE_OR_NOT}", histories.len());
     }
     let Arguments { json, report, export, .. } = arguments;
     let flags = [(Flag::Json, json), (Flag::Report, report), (Flag::Export, export)];
@@ -72,19 +75,27 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let view = View { width: screen.width, colour: screen.colour, is_short };
     let checker = Checker { arguments, outputs: &outputs, options, view, is_quiet: screen.is_quiet() };
     let (mut exit, mut verdicts, mut parts) = (Exit::AsExpected, Vec::new(), Vec::new());
+    let mut separate = (histories.len() > 1 && !arguments.no_merge).then(SeparateFiles::default);
+    // A file's verdict is printed only once no later file can turn out to be a part of the same history.
+    let mut withheld = String::new();
     for (name, files) in &histories {
         let checked = checker
             .check(name, files, screen)
             .unwrap_or_else(|error| checker.without_verdict(name, &error, screen));
-        outputs.print(screen, |_| checked.text);
+        match &mut separate {
+            Some(separate) => {
+                if let Err(shared) = separate.add(name, &checked.partial_locks) {
+                    bail!("{shared}\nchecked one by one, they could hide a double holder; {MERGE_OR_NOT}");
+                }
+                withheld += &checked.text;
+            }
+            None => outputs.print(screen, |_| checked.text),
+        }
         exit = exit.and(checked.exit);
         verdicts.push(checked.document);
         parts.extend(checked.part);
     }
-    // Only the entry of a log with lock operations has `grants`.
-    if !arguments.no_merge && verdicts.iter().filter(|verdict| verdict.get("grants").is_some()).count() > 1 {
-        screen.note("note: each file was checked alone; --merge finds double holders across files");
-    }
+    outputs.print(screen, |_| withheld);
     let document = json!({ "schema": "fencepost.check/1", "histories": verdicts, "exit_code": exit.code() });
     outputs.write(Flag::Json, screen, || format!("{document:#}\n"));
     outputs.write(Flag::Report, screen, || page(parts));
@@ -94,7 +105,8 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
 impl Checker<'_> {
     fn check(&self, name: &str, files: &[PathBuf], screen: &mut Screen) -> anyhow::Result<Checked> {
         let mut sources = inputs::open(files, self.options.budget.memory, self.is_quiet)?;
-        if sources.iter().any(own::is_native) {
+        let is_native = sources.iter().any(own::is_native);
+        if is_native {
             let [source] = &sources[..] else {
                 bail!("--merge does not apply to histories in Fencepost's own format")
             };
@@ -112,7 +124,8 @@ impl Checker<'_> {
         }
         let report = fencepost_logs::check(&sources, &self.options)?;
         let checked = Checked {
-            exit: exit_of(report.status()),
+            exit: exit_of(verdict(&report)),
+            partial_locks: if is_native { Vec::new() } else { partial_locks(&report).to_vec() },
             text: recorded(name, &report, self.view)
                 + &next_step(&report, &screen.program, self.view)
                 + &require::hint(&self.arguments.require, &report, self.view),
@@ -143,7 +156,7 @@ impl Checker<'_> {
             (Exit::BadInput, "bad-input", String::new())
         };
         let document = json!({ "history": name, "verdict": verdict, "why": why });
-        Checked { exit, text, document, part: Some(Part::unchecked(name, &why)) }
+        Checked { exit, partial_locks: Vec::new(), text, document, part: Some(Part::unchecked(name, &why)) }
     }
 
     /// Converts a history to the format that the extension of `to` selects.

@@ -82,7 +82,8 @@ pub(super) fn conclude(
     } else {
         report_takeovers(&takeovers, &holds, &mut context.assumptions);
     }
-    Holders { is_shared: tracks.is_shared || !holders.overlaps.is_empty(), holds, ..holders }
+    let is_shared = tracks.is_shared || !holders.overlaps.is_empty();
+    Holders { is_shared, holds, names: tracks.locks, ..holders }
 }
 
 /// Returns `true` if a second acquire by a holder is read as re-entry. An application's lock may be

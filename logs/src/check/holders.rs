@@ -81,6 +81,8 @@ pub struct Holders {
     pub grants: u64,
     /// Number of locks granted.
     pub locks: usize,
+    /// The names of those locks.
+    pub(super) names: Vec<Name>,
     /// Whether some lock was granted to several clients, or twice at once. Otherwise no double holder could
     /// occur.
     pub is_shared: bool,

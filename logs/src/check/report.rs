@@ -46,6 +46,10 @@ pub struct Report {
     pub(super) ttl_ns: Option<i64>,
     /// Whether the leases that the log states are right only if its times are in UTC.
     pub(super) leases_assume_utc: bool,
+    /// Whether a test harness has recorded the history, so that no other file can hold a part of it.
+    pub(super) is_whole_test: bool,
+    /// Whether the user accepts double holders.
+    pub(super) allows_double_holders: bool,
     /// The choices made in reading and checking the history.
     pub assumptions: Vec<Assumption>,
     /// The names behind the process and line numbers in the other fields.
@@ -55,6 +59,16 @@ pub struct Report {
 /// Returns each kind of ignored line that mentions a lock, except one that a blind spot quotes.
 pub fn skipped(report: &Report) -> &[Skipped] {
     &report.skipped
+}
+
+/// Returns `true` if the history has a definite double holder, and the user has not allowed that.
+pub fn fails_on_double_holders(report: &Report) -> bool {
+    report.double_holders() > 0 && !report.allows_double_holders
+}
+
+/// Returns the verdict of `fencepost check`: the [`Report::status`], unless double holders fail the history.
+pub fn verdict(report: &Report) -> Status {
+    if fails_on_double_holders(report) { Status::Illegal } else { report.status() }
 }
 
 /// A verdict without its evidence, ordered from best to worst.

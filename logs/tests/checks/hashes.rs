@@ -132,9 +132,28 @@ fn an_export_keeps_the_lease_and_the_double_holder() {
         ("a", LATE_RENEWAL),
         ("b", RELEASE),
     ]);
-    let events = fencepost_logs::events(&[Source::bytes("log", log)], &Options::default()).unwrap();
-    let mut exported = Vec::new();
-    fencepost_linear::formats::write_jsonl(&events, &mut exported).unwrap();
-    let report = crate::report(exported);
+    let report = exported(&log);
+    assert_eq!((report.status(), report.double_holders()), (Status::Ok, 1));
+}
+
+fn exported(log: &str) -> Report {
+    let events =
+        fencepost_logs::events(&[Source::bytes("log", log.as_bytes())], &Options::default()).unwrap();
+    let mut text = Vec::new();
+    fencepost_linear::formats::write_jsonl(&events, &mut text).unwrap();
+    crate::report(text)
+}
+
+#[test]
+fn an_export_frees_a_lock_that_was_forced_open_and_hides_no_holder() {
+    const FORCE: &str = "EVALSHA dd 2 k channel 0, del k, publish channel 0";
+    let own = log(&[("a", GRANT), ("a", FORCE), ("b", GRANT), ("b", RELEASE)]);
+    assert!(passes(&exported(&own)));
+
+    let by_another_host = exported(&own.replace(r#"1:4000] "EVALSHA" "dd""#, r#"9:4000] "EVALSHA" "dd""#));
+    assert!(by_another_host.status() == Status::Ok && !passes(&by_another_host));
+
+    let went_on = log(&[("a", GRANT), ("c", FORCE), ("b", GRANT), ("a", LATE_RELEASE), ("b", RELEASE)]);
+    let report = exported(&went_on);
     assert_eq!((report.status(), report.double_holders()), (Status::Ok, 1));
 }

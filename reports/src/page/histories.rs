@@ -3,6 +3,7 @@
 use fencepost_checker::history::{Entry, Header};
 use fencepost_checker::{Analysis, Finding};
 use fencepost_linear::judge::{Judgement, Verdict};
+use fencepost_logs::internal::fails_on_double_holders;
 use fencepost_logs::{Labels as LineLabels, Report, Status};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::Exit;
@@ -147,14 +148,16 @@ impl Part {
 /// Returns the verdict on a recorded history. Double holders, even possible ones, keep a valid one from passing.
 fn recorded_label(report: &Report) -> Badge {
     let status = report.status();
-    if !matches!(status, Status::Ok) {
+    let is_failure = fails_on_double_holders(report);
+    if status == Status::Illegal || status != Status::Ok && !is_failure {
         return status_label(status);
     }
+    let signal = if is_failure { Signal::Fail } else { Signal::Warn };
     let (definite, possible) = report.count("double_holders").map_or((0, 0), |range| range.into_inner());
-    if definite > 0 && report.lock.is_none() {
-        Badge::new(Signal::Warn, "Double holders")
+    if definite > 0 && (report.lock.is_none() || status != Status::Ok) {
+        Badge::new(signal, "Double holders")
     } else if definite > 0 {
-        Badge::new(Signal::Warn, "Double holders, although the service was linearizable")
+        Badge::new(signal, "Double holders, although the service was linearizable")
     } else if possible > 0 {
         Badge::new(Signal::Unknown, "Possible double holders")
     } else if !report.blind_spots.is_empty() {

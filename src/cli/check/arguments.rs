@@ -12,7 +12,7 @@ use fencepost_linear::lease::LeaseStart;
 use fencepost_logs::{DecimalMark, Field, Gap, LockNames, Options, Order, TimeSource, Unit};
 use fencepost_scenarios::quantity::{self, Kind};
 
-use super::require::Requirement;
+use super::require::{self, Requirement};
 use crate::cli::values;
 
 #[derive(Debug, Args)]
@@ -27,7 +27,7 @@ pub(in crate::cli) struct Arguments {
     /// Join all files into one history, by time
     #[arg(long)]
     pub(super) merge: bool,
-    /// Confirm that the files are independent histories, to each of which --require applies
+    /// Confirm that the files are independent histories, even if they name the same lock
     #[arg(long, conflicts_with = "merge")]
     pub(super) no_merge: bool,
     /// Time limit of each search, in seconds or with a unit
@@ -60,9 +60,9 @@ struct InputFlags {
     /// Read fields from other columns: `time=ts,process=host+pid,lock=ctx.name`; `token=` reads none
     #[arg(long, value_name = "FIELD=NAME", value_parser = field, value_delimiter = ',')]
     field: Vec<(Field, String)>,
-    /// Declare a gap in the log harmless: empty-files, unread-lines, unmatched-releases, unreleased-holds, reentry, handovers, zones or refused-grants
-    #[arg(long, value_name = "GAP", value_delimiter = ',')]
-    allow: Vec<Gap>,
+    /// Accept double-holders, or declare a gap in the log harmless: empty-files, unread-lines, unmatched-releases, unreleased-holds, reentry, handovers, zones or refused-grants
+    #[arg(long, value_name = "NAME", value_parser = allowance, value_delimiter = ',')]
+    allow: Vec<Allowance>,
     /// Whether lock names that differ only in letter case or punctuation are separate locks (exact) or one (loose)
     #[arg(long, value_name = "exact|loose")]
     lock_names: Option<LockNames>,
@@ -124,11 +124,26 @@ struct ModelFlags {
     nil_reads: Option<String>,
 }
 
+/// A value of `--allow`.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Allowance {
+    DoubleHolders,
+    Gap(Gap),
+}
+
+fn allowance(text: &str) -> Result<Allowance, String> {
+    match text {
+        // The second spelling is that of `--require`.
+        "double-holders" | "double_holders" => Ok(Allowance::DoubleHolders),
+        _ => text.parse().map(Allowance::Gap).map_err(|expected| format!("{expected}, double-holders")),
+    }
+}
+
 /// Returns the end of the help text: the models and the exit codes.
 fn models() -> String {
     let lines: String = MODELS.iter().map(|(name, meaning)| format!("  {name:<17} {meaning}\n")).collect();
     format!(
-        "Models:\n{lines}\nExit codes: 0 all valid, 1 violation found, 2 bad or ambiguous input, 5 unknown"
+        "Models:\n{lines}\nExit codes: 0 all valid, 1 violation or double holder, 2 bad or ambiguous input, 5 unknown"
     )
 }
 
@@ -194,7 +209,13 @@ impl Arguments {
         let mut options = Options::default();
         options.fields.clone_from(&input.field);
         options.patterns.clone_from(&input.pattern);
-        options.allowed.clone_from(&input.allow);
+        options.allows_double_holders = require::accept_double_holders(&self.require);
+        for allowance in &input.allow {
+            match *allowance {
+                Allowance::DoubleHolders => options.allows_double_holders = true,
+                Allowance::Gap(gap) => options.allowed.push(gap),
+            }
+        }
         options.lock_names = input.lock_names;
         options.time_unit = input.time_unit;
         options.time_format.clone_from(&input.time_format);

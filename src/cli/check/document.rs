@@ -3,7 +3,7 @@
 
 use fencepost_linear::judge::{Judgement, Verdict};
 use fencepost_linear::operation::Moment;
-use fencepost_logs::internal::{Skipped, skipped};
+use fencepost_logs::internal::{Skipped, skipped, verdict};
 use fencepost_logs::{Hold, Holders, Report, Status};
 use fencepost_reports::terminal::check::{View, recorded};
 use serde_json::{Map, Value, json};
@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 pub(super) fn of(name: &str, report: &Report, has_details: bool) -> Value {
     let mut document = json!({
         "history": name,
-        "verdict": report.status().name(),
+        "verdict": verdict(report).name(),
         "model": report.judgements().map(|judgement| &*judgement.model).collect::<Vec<_>>().join(" and "),
         "events": report.judgements().map(|judgement| judgement.events).sum::<u64>(),
         "operations": report.judgements().map(|judgement| judgement.answered).sum::<u64>(),
@@ -71,7 +71,7 @@ pub(super) fn of(name: &str, report: &Report, has_details: bool) -> Value {
 
 /// Returns the explanation of a violation or of an unknown verdict, or `None` if there is neither.
 fn why(name: &str, report: &Report) -> Option<String> {
-    if report.status() == Status::Illegal {
+    if verdict(report) == Status::Illegal {
         return Some(recorded(name, report, View { width: 200, colour: false, is_short: false }));
     }
     let unknown = report.judgements().find_map(|judgement| match &judgement.verdict {

@@ -72,6 +72,7 @@ pub(super) fn check(name: &str, source: &Source<'_>, checker: &Checker<'_>) -> a
     let blame: Vec<_> = analysis.findings.iter().map(|finding| native.blame(finding)).collect();
     let checked = Checked {
         exit,
+        partial_locks: Vec::new(),
         text: native.render(name, checker.view),
         document: json!({ "history": name, "verdict": status.name(), "analysis": analysis, "blame": blame }),
         part: history

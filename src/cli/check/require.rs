@@ -6,6 +6,7 @@
 use std::ops::RangeInclusive;
 
 use anyhow::Context;
+use fencepost_logs::internal::fails_on_double_holders;
 use fencepost_logs::{Report, Status};
 use fencepost_reports::numbers::wrapped;
 use fencepost_reports::terminal::check::View;
@@ -37,18 +38,27 @@ impl Requirement {
     }
 }
 
-/// Returns a line that says how to fail on double holders, if the report has some and nothing limits them.
+/// Returns `true` if the requirements set a limit of their own on double holders, which replaces the default of none.
+pub(super) fn accept_double_holders(requirements: &[Requirement]) -> bool {
+    limits_on_double_holders(requirements).any(|Requirement { comparison, .. }| {
+        // A comparison changes its result only beside its number.
+        let samples = [1, comparison.number.max(1), comparison.number.saturating_add(1)];
+        samples.iter().any(|count| comparison.holds(*count))
+    })
+}
+
+fn limits_on_double_holders(requirements: &[Requirement]) -> impl Iterator<Item = &Requirement> {
+    requirements.iter().filter(|requirement| requirement.count == Count::DoubleHolders.name())
+}
+
+/// Returns a line that says how to accept double holders, if only they fail the check and no requirement names them.
 pub(super) fn hint(requirements: &[Requirement], report: &Report, view: View) -> String {
-    let is_required = requirements.iter().any(|requirement| requirement.count == Count::DoubleHolders.name());
-    if is_required || view.is_short || report.status() != Status::Ok || report.double_holders() == 0 {
+    let is_required = limits_on_double_holders(requirements).next().is_some();
+    if is_required || view.is_short || report.status() != Status::Ok || !fails_on_double_holders(report) {
         return String::new();
     }
-    wrapped(
-        "Double holders fail the check only with --require\u{a0}double_holders=0.",
-        view.width,
-        "  ",
-        "    ",
-    ) + "\n"
+    let text = "If a fence keeps a former holder from doing harm, pass --allow\u{a0}double-holders.";
+    wrapped(text, view.width, "  ", "    ") + "\n"
 }
 
 /// Returns `true` for a count that even a single client can raise.

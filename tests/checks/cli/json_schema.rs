@@ -100,6 +100,7 @@ fn the_job_audit_schema_describes_a_race_and_an_untested_job() {
             storage: "redis".parse().unwrap(),
         }),
         mistake: Some(Mistake::NoLock),
+        defect: None,
         is_certain: true,
         skips_time: false,
     });
@@ -194,7 +195,7 @@ fn check_output_matches_its_schema() {
     let row =
         ["--seed", "3", "--lock", "redis", "--fence", "off", "--workload", "ledger", "--quiet", "--save"];
     fencepost(&[&["scenario", "gc-pause"], &row[..], &[dir.join("5-own").to_str().unwrap()]].concat());
-    let ran = fencepost(&["check", dir.to_str().unwrap(), "--json", "-"]);
+    let ran = fencepost(&["check", dir.to_str().unwrap(), "--no-merge", "--json", "-"]);
     let document: Value = serde_json::from_str(&ran.stdout).unwrap();
     assert_eq!((ran.code, &document["exit_code"]), (2, &json!(2)));
     let verdicts: Vec<&Value> =

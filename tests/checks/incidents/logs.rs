@@ -70,5 +70,5 @@ fn a_log_that_does_not_show_the_start_of_a_lease_does_not_convict_the_service() 
         |ttl| run_in(&dir, &format!("check a.log --pattern (?<acquire>got)|(?<release>left) --ttl {ttl}"));
     let text = unwrapped(&check("60s").stdout);
     assert!(text.contains("If that lease began") && text.contains("unless the lease began before"), "{text}");
-    assert_eq!(check("40s").code, 0);
+    assert!(check("40s").stdout.contains("Lock service: linearizable"));
 }

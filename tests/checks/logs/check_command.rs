@@ -241,8 +241,8 @@ fn saved_histories_can_be_checked() {
     let text = String::from_utf8(own.stdout).unwrap();
     assert!(own.status.code() == Some(1) && text.contains("blame: a client"), "{text}");
     // The history is valid for a lease, but not for a mutex, which never expires.
-    assert_eq!(check(&[history, "--model", "lease-lock"]).status.code(), Some(0));
-    assert_eq!(check(&[history, "--model", "owner-mutex"]).status.code(), Some(1));
+    let code = |model| check(&[history, "--allow", "double-holders", "--model", model]).status.code();
+    assert_eq!(["lease-lock", "owner-mutex"].map(code), [Some(0), Some(1)]);
 }
 
 /// Checks files in `tests/histories`. Those under `recorded` come from real Redis and etcd servers.
@@ -320,9 +320,47 @@ fn a_requirement_on_several_files_does_not_silently_check_each_alone() {
 }
 
 #[test]
-fn a_requirement_is_suggested_only_if_it_is_missing() {
-    for (flag, is_suggested) in [("--threads=1", true), ("--require=double_holders=0", false)] {
-        let ran = crate::support::fencepost(&["check", "examples/shedlock", "--merge", flag]);
-        assert_eq!(ran.stdout.contains("fail the check only with"), is_suggested, "{}", ran.stdout);
+fn files_are_checked_one_by_one_only_if_they_cannot_be_one_history() {
+    let dir = crate::support::scratch("check-separate");
+    let hold = |lock| format!("host,lock,start,end\nh,{lock},2026-03-01T10:00:00Z,2026-03-01T10:00:40Z\n");
+    let unnamed = "host,start,end\nh,2026-03-01T10:00:00Z,2026-03-01T10:00:40Z\n".to_owned();
+    let turn = |client| {
+        ["invoke acquire", "ok acquire", "invoke release", "ok release"]
+            .map(|step| format!("{client} {step} nil\n"))
+    };
+    let (client, jepsen) = (edn(&turn(1).concat()), edn(&[turn(1), turn(2)].concat().concat()));
+    for (files, code) in [
+        ([hold("orders"), hold("orders")], 2),
+        ([hold("order-sync"), hold("Order_Sync")], 2),
+        ([unnamed.clone(), unnamed], 2),
+        ([client.clone(), client], 2),
+        ([hold("orders"), hold("reports")], 0),
+        ([jepsen.clone(), jepsen], 0),
+    ] {
+        fs::write(dir.join("a"), &files[0]).unwrap();
+        fs::write(dir.join("b"), &files[1]).unwrap();
+        let ran = Ran::of(check(&[dir.to_str().unwrap()]));
+        assert_eq!(ran.code, code, "{files:?}: {}", ran.stderr);
+        assert_eq!([ran.stdout.is_empty(), ran.stderr.contains("--no-merge")], [code == 2; 2], "{files:?}");
+    }
+}
+
+#[test]
+fn a_double_holder_fails_in_every_output_unless_it_is_allowed() {
+    let [json, page] = ["holders.json", "holders.html"].map(|name| scratch().join(name));
+    let outputs = ["--json", json.to_str().unwrap(), "--report", page.to_str().unwrap()];
+    for (flag, code, word, verdict, is_suggested) in [
+        ("--threads=1", 1, "FAILED", "illegal", true),
+        ("--require=double_holders=0", 1, "FAILED", "illegal", false),
+        ("--allow=double-holders", 0, "WARNING", "ok", false),
+    ] {
+        let ran = crate::support::fencepost(
+            &[&["check", "examples/shedlock", "--merge", flag], &outputs[..]].concat(),
+        );
+        assert!(ran.code == code && ran.stdout.starts_with(word), "{flag}: {}", ran.stdout);
+        assert_eq!(ran.stdout.contains("double-holders"), is_suggested, "{}", ran.stdout);
+        let document: serde_json::Value = serde_json::from_slice(&fs::read(&json).unwrap()).unwrap();
+        assert_eq!(document["histories"][0]["verdict"], verdict, "{flag}");
+        assert!(fs::read_to_string(&page).unwrap().contains("Double holders"));
     }
 }

@@ -221,6 +221,7 @@ pub(super) fn records(
         );
     }
     operations.append(&mut hashes.operations);
+    remarks.forced_unlocks.append(&mut hashes.forced_unlocks);
     operations.sort_by(|a, b| (a.line, &a.key).cmp(&(b.line, &b.key)));
 
     // Every line must be counted exactly once: as an operation, or with the reason for which it is ignored.

@@ -9,7 +9,7 @@ use std::ops::RangeInclusive;
 use fencepost_linear::event::{Kind, Name};
 use fencepost_linear::judge::{Judgement, Verdict};
 use fencepost_linear::operation::Moment;
-use fencepost_logs::internal::{Phase, Skipped, skipped, timing};
+use fencepost_logs::internal::{Phase, Skipped, fails_on_double_holders, skipped, timing};
 use fencepost_logs::{Holders, Labels, Overlap, Report, Status};
 use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::quantity;
@@ -59,9 +59,10 @@ pub(crate) fn recorded_document(
     // A legal history can still have double holders, because even a correct lease allows them.
     let overlaps = report.count("double_holders").filter(|count| *count.end() > 0);
     let (word, signal) = match report.status() {
+        Status::Illegal => ("ILLEGAL", Signal::Fail),
+        _ if fails_on_double_holders(report) => ("FAILED", Signal::Fail),
         Status::Ok if overlaps.is_some() || !report.blind_spots.is_empty() => ("WARNING", Signal::Warn),
         Status::Ok => ("ok", Signal::Pass),
-        Status::Illegal => ("ILLEGAL", Signal::Fail),
         _ => ("unknown", Signal::Unknown),
     };
     let mut headline = format!("  {name}: {}", subject(report));

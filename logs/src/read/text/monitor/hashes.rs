@@ -20,8 +20,9 @@ use std::collections::BTreeMap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::keys::expiry_us;
+use super::keys::{expiry_us, host};
 use super::{Command, Operation};
+use crate::history::forced::ForcedUnlock;
 use crate::pattern::pattern;
 
 /// Number of recent steps on a key among which the owner of a script is sought. It bounds the work for each
@@ -54,6 +55,8 @@ enum Effect {
 struct Step {
     line: u64,
     time_us: i64,
+    /// The address of the connection.
+    client: String,
     owner: String,
     /// The index of the script, or of the command if there is none.
     script: usize,
@@ -83,6 +86,7 @@ pub(super) struct HashLocks {
     /// The keys that their scripts keep beside them.
     pub(super) companions: FxHashSet<String>,
     pub(super) operations: Vec<Operation>,
+    pub(super) forced_unlocks: Vec<ForcedUnlock>,
     /// Number of refused requests.
     pub(super) refused: u64,
 }
@@ -141,6 +145,7 @@ impl Hashes {
                 steps.push(Step {
                     line,
                     time_us,
+                    client: origin.client.clone(),
                     owner: String::new(),
                     script: usize::MAX,
                     effect: Effect::Deletion,
@@ -166,7 +171,8 @@ impl Hashes {
             }
             // A grant's last call is its `PEXPIRE`.
             let lease_us = calls.last().and_then(|call| Some(expiry_us(call)? - call.time_us));
-            let step = Step { line: origin.line, time_us: origin.time_us, owner, script, effect, lease_us };
+            let (line, time_us, client) = (origin.line, origin.time_us, origin.client.clone());
+            let step = Step { line, time_us, client, owner, script, effect, lease_us };
             self.steps.entry(name.clone()).or_default().push(step);
             self.items += 1;
             // A companion has the lock's key in its name, as in `latch:{k}:O`.
@@ -238,7 +244,10 @@ impl HashLocks {
         // The depth to which each owner that has appeared believes that it holds the lock.
         let mut depths = FxHashMap::<&str, u32>::default();
         let (mut latest_holder, mut idle_owners) = (None, FxHashSet::default());
-        for Step { line, time_us, owner, script, effect, lease_us } in steps {
+        // The grant that the key still shows, and the deletion of each owner that has not appeared since.
+        let (mut open_grant, mut unlocks) = (None::<&Step>, FxHashMap::<&str, usize>::default());
+        for step in steps {
+            let Step { line, time_us, client, owner, script, effect, lease_us } = step;
             let (is_new, depth) = (!depths.contains_key(&**owner), depths.entry(owner).or_default());
             // An owner that first appears without a grant may have held the lock since before the log.
             let believes = *depth > 0 || is_new;
@@ -252,6 +261,16 @@ impl HashLocks {
                 // The holder may have forced its own lock open.
                 (Effect::Deletion, _) => {
                     idle_owners.extend(latest_holder);
+                    if let Some(grant) = open_grant.take() {
+                        unlocks.insert(&grant.owner, self.forced_unlocks.len());
+                        self.forced_unlocks.push(ForcedUnlock {
+                            line: *line,
+                            time_ns: time_us.saturating_mul(1_000),
+                            lock: name.to_owned(),
+                            grant_line: grant.line,
+                            is_by_holder: host(client) == host(&grant.client),
+                        });
+                    }
                     continue;
                 }
                 // A `finally` block also asks after an acquire that has failed, and its client is then not at work.
@@ -278,9 +297,14 @@ impl HashLocks {
                 Effect::Miss { .. } | Effect::Query | Effect::Deletion => continue,
             };
             *depth = new_depth;
+            let unlock = unlocks.remove(&**owner);
             if f == "acquired" {
-                latest_holder = Some(owner);
+                (latest_holder, open_grant) = (Some(owner), Some(step));
                 idle_owners.remove(owner);
+            } else if let Some(index) = unlock {
+                self.forced_unlocks[index].is_by_holder = false;
+            } else if f == "released" {
+                open_grant.take_if(|grant| grant.owner == *owner);
             }
             let (line, time_us, client, key) = (*line, *time_us, owner.clone(), name.to_owned());
             let lease_us = lease_us.filter(|_| f == "acquired");

@@ -214,21 +214,26 @@ fn restate(lines: &[&Line], anomaly: Anomaly, worst: Anomaly) -> Vec<String> {
         Anomaly::DoubleHolder => "have two holders",
         Anomaly::Stall => "stall",
     };
+    // Beside the lines of other locks, which may still fail, an improvement must name its lock.
+    let has_other_locks = lines.iter().any(|line| matches!(line.condition, Condition::Lock(_)));
+    let own_lock =
+        lines[0].after.as_ref().filter(|_| has_other_locks).map(|own| listed(&[own.row.lock.name]));
+    let of = own_lock.map(|lock| format!(" of {lock}")).unwrap_or_default();
     let clause = |line: &Line| {
         let [before, after] = line.runs(anomaly);
         Some(match line.effect(anomaly) {
             Effect::Worse => format!("More runs {harm}"),
             _ if matches!(line.condition, Condition::Lock(_)) => return None,
             _ if anomaly != worst && line.condition != Condition::Own => return None,
-            Effect::Stopped => format!("Runs no longer {harm}"),
-            Effect::Rarer => format!("Fewer runs {harm}, but some still do,"),
-            Effect::Unclear if after == Some(0) => format!("No runs {harm} now, which may be chance,"),
+            Effect::Stopped => format!("Runs{of} no longer {harm}"),
+            Effect::Rarer => format!("Fewer runs{of} {harm}, but some still do,"),
+            Effect::Unclear if after == Some(0) => format!("No runs{of} {harm} now, which may be chance,"),
             Effect::Unclear if before == Some(0) => format!("Some runs {harm} now, which may be chance,"),
             Effect::Unclear => format!("Runs still {harm}, with no clear change,"),
             Effect::Unknown if after > Some(0) => format!("Runs {harm}"),
             Effect::Unknown if after.is_none() => format!("Nothing shows whether runs {harm}"),
             Effect::NeverFails | Effect::Unknown if line.condition == Condition::Own => {
-                format!("No runs {harm}")
+                format!("No runs{of} {harm}")
             }
             Effect::NeverFails | Effect::Unknown => return None,
         })

@@ -71,6 +71,14 @@ fn a_longer_lease_fails_under_a_longer_pause() {
 }
 
 #[test]
+fn an_improvement_names_its_lock_if_the_table_has_another() {
+    let locks = "--lock redis --lock redis-sentinel";
+    Screen::of(&format!("lost-fsync {locks} --fence off --seeds 12 --set redis_persistence=always"))
+        .says("this scenario with redis 4 0")
+        .says("Runs of redis-sentinel no longer corrupt the data under this scenario");
+}
+
+#[test]
 fn a_periodic_fsync_stops_a_kill_but_not_an_early_power_loss() {
     Screen::of("redlock-restart --fence off --seeds 20 --set redis_persistence=everysec")
         .stops(OWN)

@@ -24,8 +24,12 @@
 //! that loses its lease to a fault and is still trying to renew is excused until its next due check.
 //!
 //! client-go starts its timer when a response arrives, so it passes its deadline by that round trip. That is no bug
-//! while the service's lease still runs. Beyond the lease, it can be a root cause, but is not listed next to another
-//! one.
+//! while the service's lease still runs.
+//!
+//! # Secondary blame
+//!
+//! Whether a late holder has an excuse is mostly inferred. That serves to explain a finding that has no other cause.
+//! Next to another cause, a rule is listed only if the history records the violation itself.
 
 mod holder;
 mod resource;
@@ -72,13 +76,13 @@ struct RuleMatch {
     assumption: Option<Assumption>,
     /// Whether the violation explains the finding. If `false`, the finding would have occurred without it.
     is_root: bool,
-    /// Whether the violation is listed under `also` when another rule is the root cause.
-    is_listed: bool,
+    /// Whether the history records the violation itself. One that is inferred is never listed under `also`.
+    is_proved: bool,
 }
 
 impl RuleMatch {
     fn blames(blame: Blame) -> Self {
-        RuleMatch { blame, assumption: None, is_root: true, is_listed: true }
+        RuleMatch { blame, assumption: None, is_root: true, is_proved: true }
     }
 
     fn as_root(self, is_root: bool) -> Self {
@@ -224,7 +228,7 @@ impl<'a> Case<'a> {
         let root = matches.iter().position(|(_, matched)| matched.is_root);
         let nothing = || (UNEXPLAINED, RuleMatch::blames(Blame::Unexplained));
         let (rule, root) = root.map(|root| matches.remove(root)).unwrap_or_else(nothing);
-        let listed = matches.into_iter().filter(|(_, matched)| matched.is_listed);
+        let listed = matches.into_iter().filter(|(_, matched)| matched.is_proved);
         let also = listed.map(|(rule, matched)| (rule, matched.blame)).collect();
         let (older, newer) = (self.older.grant, self.newer.grant);
         let hold = |grant: Option<&Grant>| grant.map(|grant| grant.hold);

@@ -31,7 +31,7 @@ pub struct Finding {
     pub rule: u8,
     /// The blame that the root-cause rule assigns.
     pub blame: Blame,
-    /// The other matching rules, each with the blame it assigns.
+    /// The other rules whose violation the history records, each with the blame it assigns.
     pub also: Vec<(u8, Blame)>,
     /// The violated assumption, if the root cause names one.
     pub assumption: Option<Assumption>,

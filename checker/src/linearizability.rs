@@ -12,7 +12,7 @@ use rustc_hash::FxHashSet;
 
 use crate::analysis::{Analysis, Line};
 use crate::finding::{Assumption, Party};
-use crate::history::{Entry, Event, F, Header, TokenOrigin};
+use crate::history::{EndCause, Entry, Event, F, Header, TokenOrigin};
 
 pub use export::lock_events;
 
@@ -46,6 +46,8 @@ pub struct Linearizability {
     /// Whether the lock is not linearizable, and the service granted a shorter lease than the lock declares, as it does
     /// if a client whose clock is behind sets the expiry time.
     lease_shortened: bool,
+    /// Whether a client was told that it holds a lease which had already expired.
+    expired_lease_reported: bool,
     /// Whether the ledger went back to an older version. A deposed primary does so when it serves a read, which is not
     /// linearizable but loses no data.
     ledger_rolled_back: bool,
@@ -70,8 +72,23 @@ pub fn check(header: &Header, entries: &[Entry]) -> Linearizability {
         renewal_reacquired,
         is_only_token_order: lock == Verdict::Illegal && lock::check(header, entries, false) == Verdict::Ok,
         lease_shortened: lock == Verdict::Illegal && lock::lease_shortened(header, entries),
+        expired_lease_reported: lock == Verdict::Illegal && expired_lease_reported(entries),
         ledger_rolled_back: ledger_rolled_back(entries),
     }
+}
+
+fn expired_lease_reported(entries: &[Entry]) -> bool {
+    let mut expired = FxHashSet::default();
+    entries.iter().any(|entry| match &entry.event {
+        Event::End(end) if end.cause == EndCause::Expired => {
+            expired.insert(end.hold);
+            false
+        }
+        Event::Ok(op) if op.f == F::Acquire && op.deadline_ns > Some(entry.time_ns) => {
+            op.hold.is_some_and(|hold| expired.contains(&hold))
+        }
+        _ => false,
+    })
 }
 
 fn ledger_rolled_back(entries: &[Entry]) -> bool {
@@ -113,7 +130,10 @@ pub fn disagreement(result: Linearizability, analysis: &Analysis) -> Option<&'st
     let resource_broken = contract.resource == Line::Broken || is_blamed(Party::Resource);
     let wrong_debits = counts.lost_debits + counts.double_debits;
     let anomalies = wrong_debits + counts.destroyed_updates + counts.phantom_debits;
-    let lock_illegal = result.lock == Verdict::Illegal && !bad_tokens;
+    // A library that overstates a short lease can return its token after the next holder has come and gone. That breaks no
+    // guarantee of the service, and leaves no finding to blame on the library.
+    let is_overstated = result.is_only_token_order && result.lease_shortened && result.expired_lease_reported;
+    let lock_illegal = result.lock == Verdict::Illegal && !bad_tokens && !is_overstated;
     // A client can hold an old token after a newer holder has come and gone: a renewal has re-created its grant, or the
     // grant ended early and its response was slow.
     let has_old_token =

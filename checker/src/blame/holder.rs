@@ -7,7 +7,7 @@ use crate::evidence::grants::Grant;
 use crate::evidence::holding::{Holding, LatePass, LossSignal};
 use crate::evidence::moment::Moment;
 use crate::finding::{Assumption, Blame, ClientBug, FindingKind};
-use crate::history::{EndCause, FenceMode};
+use crate::history::{CheckDepth, EndCause, FenceMode};
 
 /// Rule 7: blames *A*'s client for a protocol violation.
 ///
@@ -22,20 +22,25 @@ pub(super) fn client_acted_against_the_rules(case: &Case<'_>) -> Option<RuleMatc
         Anomaly::Overlap { since, .. } => (case.older, bug_in_overlap(case, since)?),
         Anomaly::Data { fence, kind, .. } => bug_in_data(case, kind, fence)?,
     };
-    // Like ordinary latency under rule 8, this can explain a finding, but is not listed next to another cause.
-    let is_latency = || {
-        let overrun = case.older.grant.and_then(|grant| overrun(case, grant));
-        overrun.is_some_and(|overrun| overrun.is_round_trip_of_timer())
+    let of = side.worker()?;
+    let is_proved = match bug {
+        // A history records a check, but not a timer.
+        ClientBug::NoCheck => case.context.holder(of).check != CheckDepth::Timer,
+        // These only mean that no fault was found to account for the time.
+        ClientBug::Overstayed
+        | ClientBug::StayedAfterLoss
+        | ClientBug::WrongCheck
+        | ClientBug::CheckedTooEarly
+        | ClientBug::OverstatedLease => false,
+        _ => true,
     };
-    let is_listed = bug != ClientBug::Overstayed || !is_latency();
-    side.worker().map(|of| RuleMatch { is_listed, ..RuleMatch::blames(Blame::ClientBug { of, bug }) })
+    Some(RuleMatch { is_proved, ..RuleMatch::blames(Blame::ClientBug { of, bug }) })
 }
 
 /// Rule 8: blames the holder if *A* passed its last due check in time and then suffered a pause, a clock
 /// fault or a message delay that it could not detect. Names the violated assumption.
 ///
-/// Ordinary latency can explain a finding that has no other cause. Next to another cause, the rule is listed
-/// only if a fault violated the assumption.
+/// Only a pause of the holder, or a fault that held its request, proves the match. Any other excuse is inferred.
 ///
 /// A holder also loses its lease if an unavailable server refuses its renewals. No message is late then, and the
 /// closed [`Assumption`] has no other name for it, so the match names none.
@@ -49,33 +54,17 @@ pub(super) fn holder_was_delayed(case: &Case<'_>) -> Option<RuleMatch> {
             [case.older, case.newer].into_iter().find_map(|side| Some((side, excuse_of_act(case, &side)?)))?
         }
     };
-    if assumption == Assumption::BoundedDelay && were_renewals_refused(&side) {
-        return Some(RuleMatch::blames(Blame::Holder));
-    }
-    let is_listed = match assumption {
-        Assumption::ClockDoesNotJump => case.context.faults.was_any_clock_changed(),
-        Assumption::BoundedDelay => was_delayed_by_a_fault(case, &side),
-        // A pause is never inferred.
-        _ => true,
-    };
-    Some(RuleMatch { assumption: Some(assumption), is_listed, ..RuleMatch::blames(Blame::Holder) })
+    let is_proved = assumption == Assumption::BoundedPause
+        || side.act.is_some_and(|act| case.context.faults.was_held(act.op));
+    let is_refused = assumption == Assumption::BoundedDelay && were_renewals_refused(&side);
+    let assumption = (!is_refused).then_some(assumption);
+    Some(RuleMatch { assumption, is_proved, ..RuleMatch::blames(Blame::Holder) })
 }
 
 /// Returns `true` if a server has refused a renewal since the last one that it acknowledged.
 fn were_renewals_refused(side: &Side<'_>) -> bool {
     let refused_ns = side.grant.and_then(|grant| grant.refused_ns);
     refused_ns.is_some() && side.snapshot().is_some_and(|then| then.sent_ns <= refused_ns)
-}
-
-/// Returns `true` if a fault could have delayed a request of this side, between its acquire and the finding.
-fn was_delayed_by_a_fault(case: &Case<'_>, side: &Side<'_>) -> bool {
-    let (Some(grant), Some(holding)) = (side.grant, side.holding()) else { return false };
-    let flights = holding.flights.iter().map(|flight| flight.op);
-    let renewals = grant.renewals.iter().map(|renewal| renewal.op);
-    let mut requests = flights.chain(renewals).chain(grant.acquire).chain(side.act.map(|act| act.op));
-    let until = side.act.map_or(case.at, Act::took_effect);
-    requests.any(|op| case.context.faults.was_held(op))
-        || case.context.holder(holding.worker).was_any_peer_disrupted(grant.first_seen.time_ns, until.time_ns)
 }
 
 /// Returns the bug that the older holder exhibited during the overlap or on resuming after it.

@@ -46,11 +46,6 @@ impl<'a> Holder<'a> {
         self.faults.was_service_disrupted(self.node, is_server, from_ns, to_ns)
     }
 
-    /// Returns `true` if a fault in the interval could have delayed a request to the lock service or a resource.
-    pub(crate) fn was_any_peer_disrupted(&self, from_ns: u64, to_ns: u64) -> bool {
-        self.faults.was_service_disrupted(self.node, |node| !self.is_client(node), from_ns, to_ns)
-    }
-
     /// Returns `true` if the worker was paused, or a fault affected its links to the service, during the interval.
     pub(crate) fn was_stalled(&self, from_ns: u64, to_ns: u64) -> bool {
         self.faults.was_paused_within(self.node, from_ns, to_ns)

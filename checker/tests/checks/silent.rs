@@ -143,13 +143,10 @@ fn rulings(story: &Story) -> (u8, Vec<(u8, Blame)>) {
 
 #[test]
 fn a_holder_that_is_late_at_the_overlap_stays_late_until_it_renews() {
-    let late = || renews_late(11_000, (12_000, 12_002));
-    let overstayed = client(A, ClientBug::Overstayed);
-    assert_eq!(rulings(&late()), (2, vec![(7, overstayed)]));
-    for (stopped, beside) in [(2_002, (8, Blame::Holder)), (2_001, (7, overstayed))] {
-        let mut story = late();
+    for (stopped, beside) in [(2_002, vec![(8, Blame::Holder)]), (2_001, vec![])] {
+        let mut story = renews_late(11_000, (12_000, 12_002));
         story.pause_between(1_000, 1_000 + stopped, A);
-        assert_eq!(rulings(&story).1, [beside], "2.002 s late, stopped for {stopped} ms");
+        assert_eq!(rulings(&story), (2, beside), "2.002 s late, stopped for {stopped} ms");
     }
 }
 

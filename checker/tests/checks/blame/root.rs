@@ -73,20 +73,24 @@ fn a_forgotten_grant_is_not_the_cause_when_the_next_one_comes_after_the_lease() 
 }
 
 #[test]
-fn a_timer_that_is_late_by_a_round_trip_is_not_listed_next_to_another_cause() {
-    let overstayed = vec![(7, client(A, ClientBug::Overstayed))];
-    for (check, stopped, expected) in [
-        (CheckDepth::Timer, 10_002, vec![]),
-        (CheckDepth::Timer, 10_003, overstayed.clone()),
-        (CheckDepth::None, 10_002, overstayed),
+fn a_late_holder_is_listed_next_to_another_cause_only_for_a_recorded_bug() {
+    let unchecked = vec![(7, client(A, ClientBug::NoCheck))];
+    for (check, writes, expected) in [
+        (CheckDepth::Timer, false, vec![]),
+        (CheckDepth::Timer, true, vec![]),
+        (CheckDepth::None, false, vec![]),
+        (CheckDepth::None, true, unchecked),
     ] {
         let mut story = Story::held_by_a();
         story.header.workers[A.0 as usize].check = check;
         story.ends(5_000, 1, EndCause::Forgotten, By::default());
         story.takes(6_000, B, 2);
-        story.ceases(stopped, A, 1);
+        if writes {
+            story.writes(11_000, A, 1, (0, 1), &[1]);
+        }
+        story.ceases(12_000, A, 1);
         let finding = first(&story, FindingKind::Overlap);
-        assert_eq!((finding.rule, finding.also), (3, expected), "{check:?} stops at {stopped}");
+        assert_eq!((finding.rule, finding.also), (3, expected), "{check:?}, writes: {writes}");
     }
 }
 
@@ -136,29 +140,26 @@ fn a_fast_clock_of_the_server_names_its_assumption() {
 }
 
 #[test]
-fn a_write_that_follows_its_release_counts_as_delayed_only_after_a_fault() {
-    let also = |fault: Option<WorkerId>| {
+fn a_write_that_follows_its_release_counts_as_delayed_only_if_a_fault_held_it() {
+    for (is_held, expected) in [(false, vec![]), (true, vec![(8, Blame::Holder)])] {
         let mut story = Story::held_by_a();
         let write = story.sends(10, A, 1, 0, &[1]);
         story.releases(11, A, 1);
         story.takes(20, B, 2);
         story.writes(30, B, 2, (0, 1), &[2]);
         story.applied(40, &write, 2);
-        if let Some(worker) = fault {
-            let (node, slower_by_ns) = (node_of(worker), 30 * MS);
-            let (lost_percent, duplicated_percent, reordered_percent) = (0, 0, 0);
-            story.nemesis(
-                5,
-                Nemesis::Links { node, slower_by_ns, lost_percent, duplicated_percent, reordered_percent },
-            );
+        let (node, slower_by_ns) = (node_of(A), 30 * MS);
+        let (lost_percent, duplicated_percent, reordered_percent) = (0, 0, 0);
+        story.nemesis(
+            5,
+            Nemesis::Links { node, slower_by_ns, lost_percent, duplicated_percent, reordered_percent },
+        );
+        if is_held {
+            story.delays(10, &write.op, OTHER_SERVER);
         }
         let finding = first(&story, FindingKind::DestroyedUpdate);
-        assert_eq!(finding.blame, client(A, ClientBug::ReleasedWithOpenWrite));
-        finding.also
-    };
-    assert_eq!(also(None), []);
-    assert_eq!(also(Some(C)), [], "the fault affected another client");
-    assert_eq!(also(Some(A)), [(8, Blame::Holder)]);
+        assert_eq!((finding.blame, finding.also), (client(A, ClientBug::ReleasedWithOpenWrite), expected));
+    }
 }
 
 /// The service grants *A* 9 s, and its library claims 10 s. *B* acquires at `taken`, and *A* writes at `written`.

@@ -100,7 +100,7 @@ fn a_request_without_a_recorded_invocation_is_not_in_flight() {
     for (is_sent, beside) in [(false, vec![7]), (true, vec![7, 8])] {
         let mut story = Story::held_by_a();
         let write = story.sends(15, B, 1, 0, &[1]);
-        story.nemesis(15, Nemesis::HoldMessage { from: node_of(B), to: OTHER_SERVER, op: None });
+        story.delays(15, &write.op, OTHER_SERVER);
         story.releases(20, A, 1);
         story.takes(100, C, 3);
         story.writes(120, C, 3, (0, 1), &[3]);

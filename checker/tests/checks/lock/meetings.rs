@@ -81,13 +81,14 @@ fn a_belief_prolonged_by_a_wrong_check_is_blamed_on_the_check() {
 }
 
 #[test]
-fn stopping_at_the_deadline_needs_no_excuse() {
-    for (until, beside) in [(10_000, vec![]), (10_001, vec![7])] {
+fn an_unchecked_write_is_a_bug_from_the_deadline_on() {
+    for (sent, beside) in [(9_999, vec![]), (10_000, vec![7])] {
         let mut story = Story::held_by_a();
         story.ends(9_000, 1, EndCause::Clock, By::default());
         story.takes(9_500, B, 2);
-        story.ceases(until, A, 1);
-        assert_eq!(rulings(&story), (3, beside), "until {until}");
+        story.sends(sent, A, 1, 0, &[1]);
+        story.ceases(10_000, A, 1);
+        assert_eq!(rulings(&story), (3, beside), "sent at {sent}");
     }
 }
 
@@ -109,7 +110,7 @@ fn extending_a_third_tenure_does_not_explain_an_unrelated_overlap() {
 
 #[test]
 fn a_double_grant_needs_a_nonzero_overlap() {
-    for (ended, expected) in [(11_001, (7, vec![])), (11_002, (2, vec![7]))] {
+    for (ended, expected) in [(11_001, (7, vec![])), (11_002, (2, vec![]))] {
         let mut story = Story::held_by_a();
         story.takes(11_000, B, 2);
         story.expires(ended, 1);
@@ -134,7 +135,7 @@ fn a_double_grant_that_ends_with_a_forgotten_grant_names_what_was_assumed() {
 
 #[test]
 fn a_grant_at_the_end_of_the_delay_is_not_within_it() {
-    for (granted, expected) in [(25_000, (3, vec![7])), (25_001, (7, vec![]))] {
+    for (granted, expected) in [(25_000, (3, vec![])), (25_001, (7, vec![]))] {
         let mut story = Story::held_by_a();
         story.lock().lock_delay_ns = 15_000 * MS;
         story.expires(10_001, 1);
@@ -180,14 +181,15 @@ fn two_authorities_for_one_unrequested_grant_are_no_double_grant() {
 
 #[test]
 fn without_a_recorded_deadline_the_lease_starts_at_the_send_time() {
-    for (until, beside) in [(10_000, vec![]), (10_001, vec![7])] {
+    for (sent, beside) in [(9_999, vec![]), (10_000, vec![7])] {
         let mut story = Story::new();
         let op = story.start_acquire(0, A, 1);
         story.record(2, Event::Ok(op));
         story.ends(9_000, 1, EndCause::Clock, By::default());
         story.takes(9_500, B, 2);
-        story.ceases(until, A, 1);
-        assert_eq!(rulings(&story), (3, beside), "until {until}");
+        story.sends(sent, A, 1, 0, &[1]);
+        story.ceases(10_000, A, 1);
+        assert_eq!(rulings(&story), (3, beside), "sent at {sent}");
     }
 }
 

@@ -44,16 +44,15 @@ fn a_holder_may_delete_its_own_key_at_any_time() {
 
 #[test]
 fn a_takeover_is_early_until_the_lease_is_over() {
-    for (taken, expected, beside) in [
-        (10_000, (1, client(B, ClientBug::EndedAnothersTenure), None), vec![7]),
-        (10_001, OVERSTAYED, vec![]),
-    ] {
+    for (taken, expected) in
+        [(10_000, (1, client(B, ClientBug::EndedAnothersTenure), None)), (10_001, OVERSTAYED)]
+    {
         let mut story = Story::held_by_a();
         let takeover = story.start_takeover(taken - 1, EndCause::Deleted);
         story.acknowledge_grant(taken + 1, &takeover, 20_000, Some(2));
         story.ceases(12_000, A, 1);
         let finding = first(&story, FindingKind::Overlap);
-        assert_eq!((overlap(&story), also(&finding)), (expected, beside), "taken at {taken}");
+        assert_eq!((overlap(&story), also(&finding)), (expected, vec![]), "taken at {taken}");
     }
 }
 

@@ -14,10 +14,12 @@
 //! - [`server_loss`] and [`ends`] add other forms of those tests, and [`stage`] stages the causes of an
 //!   incident.
 //! - [`builder`] and [`messages`] provide the parts for a scenario that is not built in.
-//! - [`undersized`], [`neighbours`] and [`recurrence`] make control runs for a scenario's clean results.
+//! - [`undersized`], [`neighbours`] and [`recurrence`] make control runs for a scenario's clean results, and
+//!   [`expectations`] those that its file's expectations need.
 
 pub(crate) mod builder;
 pub(crate) mod ends;
+pub(crate) mod expectations;
 pub(crate) mod fitting;
 pub(crate) mod messages;
 pub(crate) mod neighbours;

@@ -20,7 +20,7 @@ use fencepost_reports::terminal::published::published;
 use fencepost_reports::terminal::settings;
 use fencepost_reports::terminal::summary::{self, Judgement, View};
 use fencepost_scenarios::internal::comparison::Comparison;
-use fencepost_scenarios::internal::{expectations_with_search, nearby_runs};
+use fencepost_scenarios::internal::{missed_expectations, nearby_runs};
 use fencepost_scenarios::judge::{self, Failure, Requirement};
 use fencepost_scenarios::runner::{Options, run_scenario};
 use fencepost_scenarios::saved::SavedRun;
@@ -126,6 +126,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     };
     let wanted = row_filter(arguments);
     let selection = Selection::of(&scenario, &wanted)?;
+    selection.check_faults(&scenario)?;
     screen.notes(&Selection::omissions(&scenario, &wanted));
     if !arguments.vary.is_empty() {
         let request = vary::Request { flags: &arguments.vary, rows: wanted, required: &required };
@@ -159,16 +160,13 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     }
     let took = started.elapsed();
 
+    let unexpected = check_expectations(&scenario, &selection, &mut results, &options, screen)?;
+    // The runs that those need can be interrupted too.
     let judged = selection.is_judged(&scenario) && !results.interrupted;
-    let unexpected =
-        if judged { check_expectations(&scenario, &mut results, &options, screen)? } else { Vec::new() };
-    // The nearby runs can be interrupted too.
-    let judged = judged && !results.interrupted;
-    let mut failures =
-        if results.interrupted { Vec::new() } else { judge::requirements(&required, &results) };
-    if judged {
-        failures.extend(unexpected);
-    }
+    let failures = match results.interrupted {
+        true => Vec::new(),
+        false => [judge::requirements(&required, &results), unexpected].concat(),
+    };
     let exit = judge::exit(&results, &failures);
     let program = screen.program.clone();
     let is_text = outputs.has_text();
@@ -234,14 +232,16 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
 /// Returns the expectations that do not hold. A failure that the file marks as fixed is also sought in nearby runs.
 fn check_expectations(
     scenario: &Scenario,
+    selection: &Selection,
     results: &mut Results,
     options: &Options,
     screen: &Screen,
 ) -> anyhow::Result<Vec<Failure>> {
-    let runs = results.rows.iter().map(|result| nearby_runs(scenario, result.row)).sum();
+    let searched = selection.rows.iter().filter(|_| selection.is_judged(scenario) && !results.interrupted);
+    let runs = searched.map(|(row, _)| nearby_runs(scenario, *row)).sum();
     let progress =
         (runs > 0).then(|| screen.progress(Work { name: scenario.name.clone(), runs, smaller: Vec::new() }));
-    Ok(expectations_with_search(scenario, results, options, &|| progress.iter().for_each(Progress::tick))?)
+    Ok(missed_expectations(scenario, results, options, &|| progress.iter().for_each(Progress::tick))?)
 }
 
 /// Runs the rows of the brief unless their results are `known`, and again without `--set`. Returns `None` if

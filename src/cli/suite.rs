@@ -29,7 +29,7 @@ pub(super) struct Arguments {
     /// built-in scenarios]
     #[arg(value_name = "DIR")]
     paths: Vec<PathBuf>,
-    /// Run seeds 0 to N-1. A scenario is not judged with fewer seeds than it specifies
+    /// Run seeds 0 to N-1. A scenario cannot pass with fewer seeds than it specifies
     #[arg(long, value_name = "N", value_parser = values::seeds, allow_negative_numbers = true)]
     seeds: Option<u64>,
     /// Run only the Kth of N parts of the files, counted from 1; `merge` joins their --json files

@@ -8,6 +8,7 @@ mod conflicts;
 mod cost;
 mod deployments;
 mod determinism;
+mod expectations;
 mod fault_sizes;
 mod idle_faults;
 mod interrupted;

@@ -69,6 +69,8 @@ pub struct Advice {
     exemption: Option<Locks>,
     /// If the setting is the time of an event that the system injects, a noun phrase for that event, and its note.
     pub event: Option<(&'static str, Note)>,
+    /// Whether any value but the default injects a fault, so that a scenario needs no other.
+    pub injects_fault: bool,
 }
 
 /// Some of the locks: a plural noun phrase, and the test for one. For a library, it is given the lock that models it.
@@ -77,7 +79,18 @@ type Locks = (&'static str, fn(&LockInfo) -> bool);
 impl Advice {
     pub(crate) const fn on(setting: &'static Setting) -> Advice {
         let (needs, users, exemption, event) = (None, None, None, None);
-        Advice { setting, safe: &[], instructions: &[], needs, faults: &[], users, exemption, event }
+        let injects_fault = false;
+        Advice {
+            setting,
+            safe: &[],
+            instructions: &[],
+            needs,
+            faults: &[],
+            users,
+            exemption,
+            event,
+            injects_fault,
+        }
     }
 
     /// Declares the values that prevent each hazard. The first is the one to propose.
@@ -108,6 +121,11 @@ impl Advice {
     /// Declares that the setting is the time of an event. A run has tested it only if it makes this note in time.
     pub(crate) const fn schedules(self, event: &'static str, note: Note) -> Advice {
         Advice { event: Some((event, note)), ..self }
+    }
+
+    /// Declares that any value but the default injects a fault.
+    pub(crate) const fn injects(self) -> Advice {
+        Advice { injects_fault: true, ..self }
     }
 
     /// Declares the locks that ignore the setting.

@@ -90,6 +90,7 @@ pub(crate) const ADVICE: &[Advice] = &[
         .safe(&[(Hazard::ServerBug, &["current"]), (Hazard::EarlyAcknowledgement, &["current", "3.5.12"])])
         .except("locks that model one version, such as etcd-3.4.3", |lock| client::version(lock).is_some()),
     Advice::on(&COUNT).safe(&[(Hazard::EarlyAcknowledgement, &["3", "2", "4", "5"])]),
+    Advice::on(&jepsen::WITHOUT_KEEPALIVE).injects(),
 ];
 
 const FAMILY: Family = Family {

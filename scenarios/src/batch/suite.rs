@@ -16,7 +16,8 @@ use crate::definition::selection::Selection;
 use crate::execution::exit::Exit;
 use crate::execution::row::{Example, RowResult};
 use crate::execution::runner::{Options, Results, RunError, run_scenario};
-use crate::experiment::recurrence::{expectations_with_search, nearby_runs};
+use crate::experiment::expectations::missed_expectations;
+use crate::experiment::recurrence::nearby_runs;
 use crate::file::builtin::{self, LoadError};
 use crate::file::folder::{Unreadable, files_below, is_path};
 use crate::output::command_line::{Program, STDIN};
@@ -111,7 +112,7 @@ pub struct Verdict {
     pub scenario: Scenario,
     /// Its results.
     pub results: Results,
-    /// The reason for skipping the expectations, if too few seeds were run.
+    /// The reason why the expectations are undecided, if too few seeds were run and none has failed already.
     pub not_judged: Option<String>,
     /// The expectations that failed.
     pub failures: Vec<Failure>,
@@ -316,7 +317,7 @@ fn files(folder: &Path) -> Result<Vec<PathBuf>, SuiteError> {
     Ok(files)
 }
 
-/// Runs a scenario and evaluates its expectations, unless `seeds` is below its own number. That includes the search
+/// Runs a scenario and evaluates its expectations, as far as `seeds` can decide them. That includes the search
 /// for a failure that is marked as fixed. Then repeats its first seeds with a different thread count and order.
 /// An interrupted run proves nothing.
 ///
@@ -330,11 +331,8 @@ pub fn run(
 ) -> Result<Verdict, RunError> {
     let selection = selection(&scenario, seeds);
     let mut results = run_scenario(&scenario, &selection, options, progress)?;
-    let not_judged = not_judged(&scenario, &selection);
-    let failures = match not_judged {
-        None => expectations_with_search(&scenario, &mut results, options, progress)?,
-        Some(_) => Vec::new(),
-    };
+    let failures = missed_expectations(&scenario, &mut results, options, progress)?;
+    let not_judged = not_judged(&scenario, &selection).filter(|_| failures.is_empty());
     let deterministic = check_determinism(&scenario, &selection, options, progress)?;
     let of_repetition = match deterministic {
         None => Exit::Interrupted,

@@ -8,6 +8,7 @@ pub(crate) mod families;
 pub mod fit;
 pub mod keys;
 pub mod kinds;
+mod premise;
 pub mod presets;
 pub mod scene;
 pub mod strike;

@@ -28,7 +28,7 @@ pub struct Parameter {
 
 impl Parameter {
     /// Creates a predefined parameter with its general default.
-    fn default_of(known: &KnownParameter) -> Parameter {
+    pub(crate) fn default_of(known: &KnownParameter) -> Parameter {
         let span = crate::syntax::quantity::parse(known.kind, known.default);
         Parameter {
             name: known.name.to_owned(),

@@ -24,7 +24,6 @@ use crate::definition::setup::Setup;
 use crate::definition::template;
 use crate::syntax::distinct::distinct;
 use crate::syntax::escape;
-use crate::syntax::quantity::Kind;
 
 /// The supported version of the file format.
 pub const FORMAT: i64 = 1;
@@ -270,30 +269,6 @@ impl Scenario {
     pub fn injects(&self, lock: &LockInfo) -> Option<String> {
         let text = self.setup_of(lock).map_or(&self.injects, |setup| &setup.injects).as_ref()?;
         Some(template::filled(text, self.parameters_of(lock)))
-    }
-
-    /// Returns why the scenario would test nothing on a lock that it does not list, or `None` if the lock can run.
-    ///
-    /// Some scenarios inject no fault, but a server setting that their `injects` sentence names. A lock without that
-    /// setting would pass untested.
-    pub(crate) fn missing_premise(&self, lock: &'static LockInfo) -> Option<String> {
-        let text = self.setup_of(lock).map_or(&self.injects, |setup| &setup.injects).as_ref()?;
-        // A count, such as that of the servers, only sizes the experiment.
-        let is_named = |parameter: &&Parameter| {
-            matches!(parameter.kind, Kind::Choice(_)) && text.contains(&format!("{{{}}}", parameter.name))
-        };
-        let named = self.parameters_of(lock).iter().filter(is_named).filter_map(Parameter::known);
-        // Only settings of recent families count, so that commands which a release accepted keep working.
-        let settings =
-            Vec::from_iter(named.filter(|setting| setting.family.is_some_and(catalogue::is_recent)));
-        let is_missing = !self.locks.contains(&lock)
-            && self.faults_of(lock).is_empty()
-            && settings.iter().all(|setting| !setting.is_set_by(lock.family));
-        if !is_missing {
-            return None;
-        }
-        let setting = settings.first()?;
-        Some(format!("the scenario only sets {} ({})", setting.name, setting.belongs_to()?))
     }
 
     /// Returns `true` if the scenario schedules a fault for any lock.

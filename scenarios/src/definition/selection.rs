@@ -68,9 +68,9 @@ pub enum SelectionError {
     /// No selected fence applies to the selected locks and workloads.
     #[error("nothing to test: {0}")]
     Nothing(String),
-    /// No fault can fire in a selected row.
+    /// The scenario's fault cannot fire in a selected row.
     #[error(
-        "no fault can fire for lock {lock} with workload {workload}: {why}\na run without the \
+        "a fault cannot fire for lock {lock} with workload {workload}: {why}\na run without the \
             scenario's fault would prove nothing"
     )]
     NoFault {
@@ -140,13 +140,27 @@ impl Selection {
         Ok(Selection { rows: rows.into_iter().map(seeds).collect(), first_seed })
     }
 
+    /// Rejects a lock that a flag has added to the scenario, and that would escape one of its scheduled faults.
+    ///
+    /// # Errors
+    /// [`SelectionError::NoFault`].
+    #[doc(hidden)]
+    pub fn check_faults(&self, scenario: &Scenario) -> Result<(), SelectionError> {
+        self.rows.iter().try_for_each(|(row, _)| match scenario.escaped_fault(*row) {
+            Some(why) => {
+                Err(SelectionError::NoFault { lock: row.lock.name, workload: row.workload.name, why })
+            }
+            None => Ok(()),
+        })
+    }
+
     /// Describes the rows that [`Selection::of`] omits because they have a [conflict](Scenario::conflict).
     pub fn omissions(scenario: &Scenario, wanted: &RowFilter) -> Vec<String> {
         let reasons = conflicts(scenario, &candidates(scenario, wanted).unwrap_or_default());
         reasons.iter().map(|reason| format!("Some rows are left out, because {reason}.")).collect()
     }
 
-    /// Returns `true` if the scenario's expectations apply: the rows and parameters are the file's own, with at
+    /// Returns `true` if all of the scenario's expectations apply: the rows and parameters are the file's own, with at
     /// least its number of seeds.
     pub fn is_judged(&self, scenario: &Scenario) -> bool {
         let own_rows = scenario.rows();
@@ -184,7 +198,9 @@ fn candidates(scenario: &Scenario, wanted: &RowFilter) -> Result<Vec<Row>, Selec
     }
     for row in &rows {
         let why = why_none_fires(scenario.faults_of(row.lock), *row);
-        if let Some(why) = why.or_else(|| scenario.missing_premise(row.lock)) {
+        // A listed lock is inconclusive instead, so that the file's other rows still run.
+        let premise = || scenario.missing_premise(row.lock).filter(|_| !scenario.locks.contains(&row.lock));
+        if let Some(why) = why.or_else(premise) {
             return Err(SelectionError::NoFault { lock: row.lock.name, workload: row.workload.name, why });
         }
     }

@@ -170,7 +170,9 @@ impl RowResult {
             pending_event: scenario.scheduled_event(row.lock),
             expected: Accepted::by_file(scenario, row),
             has_bounds: scenario.bounds_of(row).next().is_some(),
-            needs_fault: scenario.has_faults() && !scenario.is_control(row.lock) && !scenario.is_baseline,
+            needs_fault: (scenario.has_faults() || scenario.missing_premise(row.lock).is_some())
+                && !scenario.is_control(row.lock)
+                && !scenario.is_baseline,
             ..RowResult::new(row, scenario.faults_of(row.lock))
         }
     }

@@ -16,7 +16,7 @@ use crate::definition::neighbourhood::{SEEDS, SHIFTED, STRETCHED};
 use crate::definition::reproduction::Fixed;
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::row::{Example, RowResult, party_of};
-use crate::execution::runner::{Options, Results, RunError, is_set, run_and_cross_check};
+use crate::execution::runner::{Options, RunError, run_and_cross_check};
 use crate::verdict::judge::{self, ExpectationSource, Failure};
 use crate::verdict::requirement::Requirement;
 
@@ -42,35 +42,25 @@ pub fn nearby_runs(scenario: &Scenario, row: Row) -> u64 {
     SEEDS * seeds(scenario, row, 0).len() as u64
 }
 
-/// Returns the file's expectations that failed. For a row that meets them, returns the first nearby run that
-/// shows a failure which the file marks as fixed. An interruption of that search marks the results as
-/// interrupted.
-///
-/// # Errors
-/// [`RunError`].
-pub fn expectations_with_search(
+/// Returns the first nearby run of a row that shows a failure which the file marks as fixed.
+pub(super) fn search(
     scenario: &Scenario,
-    results: &mut Results,
+    result: &RowResult,
     options: &Options,
     progress: &(dyn Fn() + Sync),
-) -> Result<Vec<Failure>, RunError> {
-    let mut failures = judge::expectations(scenario, results);
-    for row in &results.rows {
-        let seeds: Vec<_> = seeds(scenario, row.row, row.seeds).into_iter().flatten().collect();
-        if seeds.is_empty() || failures.iter().any(|failure| failure.row == row.row) {
-            continue;
-        }
-        let try_seed = |seed| {
-            let found = recurrence(scenario, row.row, seed, options).transpose();
-            progress();
-            found
-        };
-        let pool = options.pool(seeds.len() as u64)?;
-        // The first failure in seed order counts, so the result does not depend on the threads.
-        failures.extend(pool.install(|| seeds.into_par_iter().find_map_first(try_seed)).transpose()?);
-        results.interrupted |= is_set(options.stop);
+) -> Result<Option<Failure>, RunError> {
+    let seeds: Vec<_> = seeds(scenario, result.row, result.seeds).into_iter().flatten().collect();
+    if seeds.is_empty() {
+        return Ok(None);
     }
-    Ok(failures)
+    let try_seed = |seed| {
+        let found = recurrence(scenario, result.row, seed, options).transpose();
+        progress();
+        found
+    };
+    let pool = options.pool(seeds.len() as u64)?;
+    // The first failure in seed order counts, so the result does not depend on the threads.
+    pool.install(|| seeds.into_par_iter().find_map_first(try_seed)).transpose()
 }
 
 /// Runs one seed, and returns the first of the fixed failures that it shows.

@@ -31,7 +31,8 @@ pub struct Failure {
     pub property: Property,
     /// The source of the expectation.
     pub by: ExpectationSource,
-    /// `true` if it failed, `false` if there are too few seeds to decide, or an outage outlasted its run.
+    /// `true` if it failed, `false` if there are too few seeds to decide, an outage outlasted its run, or the
+    /// expectation is written for other settings.
     pub is_broken: bool,
 }
 
@@ -55,12 +56,16 @@ pub fn expectations(scenario: &Scenario, results: &Results) -> Vec<Failure> {
         }
         let bounds = scenario.bounds_of(row.row).map(|(measure, bound)| Requirement::bound(measure, bound));
         failures.extend(bounds.filter_map(|bound| unmet(row, &bound, ExpectationSource::File)));
-        let implied = row.is_unexpectedly_stuck().then(|| liveness_failure(row, ExpectationSource::File));
         // A file that states `stuck_runs = 0` has already produced this very failure.
-        let unstated = implied.filter(|failure| !failures.contains(failure));
+        let unstated = implied_failure(row).filter(|failure| !failures.contains(failure));
         failures.extend(unstated);
     }
     failures
+}
+
+/// Returns the liveness failure of a row whose file does not expect one.
+pub(crate) fn implied_failure(row: &RowResult) -> Option<Failure> {
+    row.is_unexpectedly_stuck().then(|| liveness_failure(row, ExpectationSource::File))
 }
 
 /// Returns the requirements that failed or are undecided.

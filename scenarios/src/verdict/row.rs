@@ -101,6 +101,7 @@ impl RowResult {
             )
         } else if self.lacks_fault() {
             let why = faults.iter().find_map(|fault| can_strike(fault, self.row).err());
+            let why = why.or_else(|| scenario.missing_premise(self.row.lock));
             format!("no fault applies ({})", why.as_deref().unwrap_or("the scenario has none for this lock"))
         } else if self.writes_applied == 0 {
             "no write was accepted, so none could be lost or doubled".to_owned()

@@ -95,7 +95,7 @@ fn the_document_holds_each_scenario_and_each_error() {
 fn too_few_seeds_are_not_judged_and_do_not_pass() {
     let dir = scratch("suite-seeds");
     fs::write(dir.join("right.toml"), scenario(RIGHT)).unwrap();
-    fs::write(dir.join("wrong.toml"), scenario(WRONG)).unwrap();
+    fs::write(dir.join("wrong.toml"), scenario("token_faults = 3")).unwrap();
     let document = json(&[text(&dir), "--seeds", "3"]);
     assert_eq!(counts(&document), [0, 0, 2, 5, 0]);
     assert_eq!((&document["seeds"], &document["scenarios"][0]["seeds"]["count"]), (&3.into(), &3.into()));

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{Ran, program, scratch};
+use crate::support::{Ran, fencepost, program, refused, scratch};
 
 const PAUSE: &str = "{ kind = 'pause', target = 'holder', at = 'first-grant + 100ms', duration = '1s' }";
 
@@ -227,5 +227,48 @@ fn a_file_is_warned_of_a_setting_that_none_of_its_locks_has() {
         let (_, text) =
             run_with("idle-file", "scenario --lock redis", locks, PAUSE, "sentinel_down_after = '1s'");
         assert_eq!(text.contains("sentinel_down_after has no effect here"), is_named, "{text}");
+    }
+}
+
+#[test]
+fn an_added_lock_must_face_the_faults_of_a_listed_one() {
+    let faults = format!("{PAUSE}, {}", fault("'pause'", "redis"));
+    for (listed, added, code) in [
+        ("'redis'", "etcd", 2),
+        ("'redis'", "redis-naive", 0),
+        ("'redis', 'postgres-for-update'", "postgres-advisory", 0),
+    ] {
+        let (found, text) = run("idle-added", &format!("scenario --lock {added}"), listed, &faults);
+        assert!(found == code && text.contains("a fault cannot fire") == (code == 2), "{added}: {text}");
+    }
+}
+
+#[test]
+fn a_scenario_is_refused_for_a_lock_to_which_its_fault_cannot_apply() {
+    for (scenario, lock, reason) in [
+        ("lock-in-a-cache", "etcd", "only sets redis_maxmemory"),
+        ("lock-in-a-cache", "none", "only sets redis_maxmemory"),
+        ("etcd-jepsen-healthy", "redis", "only sets etcd_without_keepalive"),
+        ("etcd-jepsen-healthy", "etcd", "only sets etcd_without_keepalive"),
+        ("cluster-migration", "redis", "only sets cluster_migration"),
+        ("mysql-early-snapshot", "postgres-for-update", "only sets mysql_isolation"),
+        ("redlock-restart", "etcd", "there is no `redis-4`"),
+    ] {
+        refused(&["scenario", scenario, "--lock", lock], &[reason]);
+    }
+    assert_eq!(fencepost(&["scenario", "lock-in-a-cache", "--lock", "redlock", "--seeds", "1"]).code, 0);
+}
+
+#[test]
+fn a_setting_that_injects_a_fault_must_apply_to_each_lock_of_a_file() {
+    for (command, locks, setting, code) in [
+        ("scenario --lock etcd", "'redis'", "redis_maxmemory = 'allkeys-lru'", 2),
+        ("scenario", "'etcd'", "redis_maxmemory = 'allkeys-lru'", 5),
+        ("suite", "'redis', 'etcd'", "redis_maxmemory = 'allkeys-lru'", 5),
+        ("scenario --lock etcd", "'redis'", "redis_maxmemory = 'enough'", 0),
+        ("scenario --lock etcd", "'redis'", "redis_persistence = 'always'", 0),
+    ] {
+        let (found, text) = run_with("idle-premise", command, locks, "", setting);
+        assert!(found == code && text.contains("only sets") == (code != 0), "{command}, {setting}: {text}");
     }
 }

@@ -36,7 +36,7 @@ use crate::recording::recorder::Recorder;
 use crate::resources::access::OwnConnection;
 use lease::Lease;
 
-const WITHOUT_KEEPALIVE: Setting = Setting::count(
+pub(super) const WITHOUT_KEEPALIVE: Setting = Setting::count(
     "etcd_without_keepalive",
     0,
     (0, 1_000),

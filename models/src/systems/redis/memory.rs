@@ -42,6 +42,7 @@ pub(super) const SETTINGS: &[Setting] = &[POLICY, TURNOVER];
 
 pub(super) const ADVICE: &[Advice] = &[
     Advice::on(&POLICY)
+        .injects()
         .safe(&[
             (Hazard::FullMemory, &["enough"]),
             (Hazard::EvictedData, &["enough", "noeviction", "volatile-lru", "full"]),

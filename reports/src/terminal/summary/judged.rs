@@ -19,7 +19,7 @@ use crate::signal::{Label, Signal};
 /// The outcome of a scenario's expectations and requirements.
 #[derive(Clone, Copy, Debug)]
 pub struct Judgement<'a> {
-    /// Whether the file's expectations were judged.
+    /// Whether all of the file's expectations were judged.
     pub judged: bool,
     /// The requirements from `--require`.
     pub required: &'a [Requirement],
@@ -90,6 +90,11 @@ pub(crate) fn failed_check(
     let outcome = match (failure.by, failure.is_broken) {
         (ExpectationSource::File, true) => "NOT AS EXPECTED",
         (ExpectationSource::Requirement, true) => "NOT AS REQUIRED",
+        (ExpectationSource::File, false)
+            if scenario.is_modified() || !scenario.rows().contains(&failure.row) =>
+        {
+            "INCONCLUSIVE (the file's limit is for its own settings)"
+        }
         // The check is undecided: either a limit on a rate, or one on an outage that is only a lower bound.
         _ if expected.ends_with('%') => "INCONCLUSIVE (too few seeds)",
         _ => "INCONCLUSIVE (a run ended during an outage)",
@@ -157,8 +162,8 @@ fn outcome_sentences(scenario: &Scenario, results: &Results, judgement: Judgemen
         _ if is_measured => None,
         _ if !has_expectations && is_stuck => None,
         _ if !has_expectations => Some("The scenario has no expectations, so there was nothing to judge."),
+        _ if fails(ExpectationSource::File) => None,
         false => Some("Expectations not judged: they are written for the file's own parameters and seeds."),
-        true if fails(ExpectationSource::File) => None,
         true if has_alarm => Some("Otherwise, no expectation in the scenario file is violated."),
         true if has_anomaly => Some("The failures above are expected: the results match the scenario file."),
         true => Some("The results match the expectations in the scenario file."),

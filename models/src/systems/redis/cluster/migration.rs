@@ -73,7 +73,7 @@ pub(super) const MIGRATES: Prerequisite =
 pub(in crate::systems::redis) const SETTINGS: &[Setting] = &[MIGRATION, MIGRATION_AT, MIGRATION_PAUSE];
 
 pub(in crate::systems::redis) const ADVICE: &[Advice] = &[
-    Advice::on(&MIGRATION).safe(&[(Hazard::StrandedKey, &["completed", "none"])]),
+    Advice::on(&MIGRATION).injects().safe(&[(Hazard::StrandedKey, &["completed", "none"])]),
     Advice::on(&MIGRATION_AT)
         .needs(&MIGRATION, MIGRATES.options)
         .schedules("the slot's migration", Note::SlotMove),

@@ -5,7 +5,7 @@ use fencepost_sim::internal::system_fault::SystemKind;
 use crate::base::setting::Setting;
 use crate::systems::redis::cluster::migration;
 
-pub use crate::catalogue::facts::{ServerFaults, facts};
+pub use crate::catalogue::facts::{LockTerms, ServerFaults, facts};
 pub use crate::catalogue::library::{Literal, Notation, OwnName};
 pub use crate::catalogue::roles::{NodeRole, client_number, is_client_name};
 pub use crate::harness::behaviour::DATA;

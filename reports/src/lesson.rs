@@ -10,7 +10,7 @@ use fencepost_checker::Analysis;
 use fencepost_checker::history::Entry;
 use fencepost_checker::internal::proof::Facts;
 use fencepost_models::harness::run::RunOutput;
-use fencepost_models::internal::{ServerFaults, facts};
+use fencepost_models::internal::{LockTerms, ServerFaults, facts};
 use fencepost_scenarios::internal::fence_label;
 use fencepost_scenarios::internal::proof::{Narration, Theorem};
 use fencepost_scenarios::selection::{RowFilter, Selection};
@@ -188,7 +188,7 @@ impl Exhaustion {
         if narration.gap.is_none() || before.row.fence == after.row.fence {
             return None;
         }
-        let statement = statement(&Theorem::of(after.facts())?, None);
+        let statement = statement(&Theorem::of(after.facts(), LockTerms::default())?, None);
         Some(Exhaustion { failure: (flag(before), narration), proof: (flag(after), statement) })
     }
 }

@@ -50,7 +50,7 @@ pub(super) struct Arguments {
     /// The check that your storage already makes (see `fencepost list fences`) [default: off]
     #[arg(long)]
     fence: Option<String>,
-    /// The work done under the lock [default: ledger; tick for a scheduler's lock; invoice with --fence idempotency or --storage http]
+    /// The work done under the lock [default: ledger; tick with a schedule or a scheduler's lock; invoice with --fence idempotency or --storage http]
     #[arg(long)]
     workload: Option<String>,
     /// A value of your design, such as lease=30s, work=1s..2s or your library's own lockAtMostFor=PT10M; repeatable

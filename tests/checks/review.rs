@@ -251,6 +251,28 @@ fn flags_without_effect_are_refused() {
         ("--lock redis --set lease=1000h", "at most 24h"),
         ("--lock redis --set lease=30ms", "check the unit"),
         ("--lock redis --set clients=1", "never contended"),
+        ("--library shedlock-jdbc --fence version", "cannot protect a scheduled job"),
+        ("--library shedlock-jdbc --lock redis --fence version", "cannot protect a scheduled job"),
+        ("--lock etcd --fence token --set tick_every=1h", "cannot protect a scheduled job"),
+        ("--lock etcd* --fence version --set schedule=fixed-rate", "cannot protect a scheduled job"),
+        ("--lock redis --workload ledger --set tick_every=1h", "needs the tick workload"),
+        ("--lock redis --workload tick --set restart=redo", "waits for the next tick"),
+        ("--lock redis --workload leader --set attempts=2", "ledger or invoice"),
+        ("--lock redis --storage http --fence version", "cannot stop a call"),
+        ("--lock etcd --storage http --fence token --workload leader", "cannot stop a call"),
+        ("--lock redis --workload invoice --fence version --set restart=redo", "redone without looking"),
+        ("--lock postgres-for-update --set owner_scope=shared", "without an owner value"),
+        ("--lock postgres-advisory --set pgbouncer_pool_mode=transaction", "postgres-advisory-pgbouncer"),
+        (
+            "--lock postgres-advisory --lock postgres-advisory-xact-pgbouncer --set pgbouncer_pool_mode=transaction",
+            "postgres-advisory-pgbouncer",
+        ),
+        ("--lock redis --set redis_loading=1min", "needs redis_persistence"),
+        ("--library redis-py --set renewals=2", "does not renew"),
+        ("--lock redis --lock postgres-for-update --set mistake=read-before-lock", "postgres-for-update"),
+        ("--lock consul --lock redis --set lease=5s", "at least 10s"),
+        ("--lock chubby --set chubby_lock_delay=10min", "1min"),
+        ("--lock consul --set consul_lock_delay=61s", "1min"),
     ] {
         refused(&[vec!["review"], words(flags)].concat(), &[expected]);
     }

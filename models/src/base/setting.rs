@@ -90,6 +90,11 @@ impl Setting {
         Setting::duration(name, Duration::from_micros(500), meaning).varying_up_to(Duration::from_millis(2))
     }
 
+    /// Refuses longer values of a duration.
+    pub(crate) const fn at_most(self, longest: Duration) -> Setting {
+        Setting { allowed: (self.allowed.0, longest.as_nanos() as i64), ..self }
+    }
+
     /// Adds further explanation.
     pub const fn with_detail(self, detail: &'static str) -> Setting {
         Setting { detail, ..self }

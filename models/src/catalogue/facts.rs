@@ -41,6 +41,44 @@ impl ServerFaults {
     }
 }
 
+/// The conditions that a design's lock adds to the premises of its proof. The phrases are those of its profile.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LockTerms {
+    /// The number that is the token.
+    pub token: Option<&'static str>,
+    /// The way in which the storage fails the request of a client that has lost the lock.
+    pub guard: Option<&'static str>,
+    /// The way to read without seeing a snapshot from before the grant.
+    pub fresh_read: Option<&'static str>,
+    /// What the lock's servers need besides safe settings to keep their writes.
+    pub durability: &'static [&'static str],
+    /// Whether those servers hold the data.
+    pub holds_data: bool,
+    /// Whether a write that times out ends the grant, so that it cannot be retried under that grant.
+    pub timeout_ends_grant: bool,
+}
+
+impl LockTerms {
+    /// Collects the terms that apply to a design.
+    pub fn of(config: &RunConfig) -> LockTerms {
+        let terms = config.profile().proof_terms;
+        let is_with_lock = config.data() == DataPlacement::WithLock;
+        LockTerms {
+            token: terms.token,
+            guard: terms.guard.filter(|_| is_with_lock),
+            fresh_read: terms.fresh_read.filter(|_| is_with_lock),
+            durability: terms.durability,
+            holds_data: config.data() != DataPlacement::Elsewhere,
+            timeout_ends_grant: timeout_ends_grant(config),
+        }
+    }
+}
+
+/// Returns `true` if writes travel on the session that holds the lock, which a timeout closes.
+fn timeout_ends_grant(config: &RunConfig) -> bool {
+    config.data() == DataPlacement::WithLock && config.profile().lifetime.is_database_session()
+}
+
 /// Returns what can happen in a design. A ledger on a server of its own is taken to lose nothing.
 pub fn facts(config: &RunConfig, faults: ServerFaults) -> Facts {
     let (profile, mistake) = (config.profile(), config.mistake());
@@ -57,20 +95,20 @@ pub fn facts(config: &RunConfig, faults: ServerFaults) -> Facts {
     Facts {
         job: job(config),
         fence: config.fence,
-        // A timeout closes the session, so a write that travels on it cannot be sent again.
-        retry_writes: if is_with_lock && is_session { RetryPolicy::Never } else { config.retry_writes },
+        retry_writes: if timeout_ends_grant(config) { RetryPolicy::Never } else { config.retry_writes },
         restart: config.restart,
         reads_before_lock: reads_before_lock(config),
         waits_for_lock: !bypasses_lock,
         lease_can_end: profile.lifetime != Lifetime::Unlimited
             && !profile.defect.is_some_and(KnownDefect::prevents_takeover),
-        grant_can_be_lost: shares_owner || servers.can_lose_lock_state(Hazard::FullMemory),
+        grant_can_be_lost: shares_owner || servers.can_forget(Hazard::FullMemory),
         token_can_repeat: !profile.has_unique_tokens
             || has_other_name
             // The client keeps its grant for the next job, although a write may be in flight.
             || mistake == Some(Mistake::UnbalancedReentry)
-            || servers.can_lose_lock_state(Hazard::EvictedCounter),
-        data_can_roll_back: config.data() != DataPlacement::Elsewhere && servers.can_lose_data(),
+            || servers.can_forget(Hazard::EvictedCounter),
+        data_can_roll_back: config.data() != DataPlacement::Elsewhere
+            && servers.can_forget(Hazard::EvictedData),
         shares_transaction: is_with_lock && !bypasses_lock && !shares_owner,
     }
 }
@@ -102,29 +140,20 @@ struct Servers<'a> {
 }
 
 impl Servers<'_> {
-    fn can_lose_data(&self) -> bool {
-        self.forgets_anyway()
-            || self.forgets_in_crash(false)
-            || self.forgets_in_failover()
-            || self.is_exposed_to(Hazard::EvictedData)
-    }
-
-    /// Returns `true` if they can forget a grant or its token, which this hazard evicts.
-    fn can_lose_lock_state(&self, eviction: Hazard) -> bool {
-        self.forgets_anyway()
-            || self.forgets_in_crash(self.config.profile().waits_for_fsync)
+    /// Returns `true` if they can lose an acknowledged write, such as one that this hazard evicts.
+    fn can_forget(&self, eviction: Hazard) -> bool {
+        self.faults.can_be_wiped
+            || !self.config.profile().keeps_acknowledged_writes
+            || self.forgets_in_crash()
             || self.forgets_in_failover()
             || self.is_exposed_to(eviction)
     }
 
-    fn forgets_anyway(&self) -> bool {
-        self.faults.can_be_wiped || !self.config.profile().keeps_acknowledged_writes
-    }
-
-    fn forgets_in_crash(&self, waits_for_fsync: bool) -> bool {
+    /// A client's wait for the fsync does not count, because Valkey and some versions of Redis answer `WAITAOF` early.
+    fn forgets_in_crash(&self) -> bool {
         let bug_guards = self.guards(Hazard::EarlyAcknowledgement);
         let acknowledges_early = !bug_guards.is_empty() && !bug_guards.contains(&true);
-        self.faults.can_crash && (acknowledges_early || !waits_for_fsync && self.is_exposed_to(Hazard::Crash))
+        self.faults.can_crash && (acknowledges_early || self.is_exposed_to(Hazard::Crash))
     }
 
     fn forgets_in_failover(&self) -> bool {

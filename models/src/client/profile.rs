@@ -83,6 +83,28 @@ impl LockInfo {
     }
 }
 
+/// The meaning of a proof's premises for the users of one lock, where the model relies on more than they would expect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ProofTerms {
+    /// The number that is the token, as a noun phrase.
+    pub token: Option<&'static str>,
+    /// The way in which the lock's store fails the request of a client that has lost the lock, as an adverbial phrase.
+    pub guard: Option<&'static str>,
+    /// The way to read from the lock's store without seeing a snapshot from before the grant, as an adverbial phrase.
+    pub fresh_read: Option<&'static str>,
+    /// What the real servers need besides safe settings to keep their writes, as phrases that follow "This needs".
+    pub durability: &'static [&'static str],
+}
+
+impl ProofTerms {
+    pub const NONE: ProofTerms = ProofTerms { token: None, guard: None, fresh_read: None, durability: &[] };
+
+    /// Creates the terms of a lock that has only its token to name.
+    pub const fn with_token(token: &'static str) -> ProofTerms {
+        ProofTerms { token: Some(token), ..ProofTerms::NONE }
+    }
+}
+
 /// The properties from which settings, reviews and advice follow. Start from [`Profile::new`] and set the fields that
 /// differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -167,6 +189,8 @@ pub struct Profile {
     pub deployment: Option<&'static Deployment>,
     /// The time after which a client that is blocked on a session or row lock notices that its server is gone.
     pub waiter_timeout: Duration,
+    /// The meaning of a proof's premises for this lock.
+    pub(crate) proof_terms: ProofTerms,
     /// The client's handling of its requests to the lock service.
     pub(crate) requests: RequestPolicy,
     /// The step in which a library departs from the lock that models it.
@@ -224,6 +248,7 @@ impl Profile {
             omits: None,
             deployment: None,
             waiter_timeout: Duration::ZERO,
+            proof_terms: ProofTerms::NONE,
             requests: RequestPolicy::DOCUMENTED,
             variation: None,
             releases_before_stopping: false,

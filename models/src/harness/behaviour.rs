@@ -13,7 +13,7 @@ use crate::client::profile::{HasProfile, Lifetime, Profile};
 use crate::harness::config::RunConfig;
 use crate::harness::mistake::MISTAKE;
 use crate::recording::lull::IDLING;
-use crate::workload::Pace;
+use crate::workload::{Harm, Pace};
 
 const SWITCH: &[&str] = &["default", "on", "off"];
 
@@ -192,6 +192,14 @@ impl RunConfig {
             }
             _ if self.restart == RestartPolicy::Redo && (is_batch || is_leader) => {
                 "a worker checks each job of a shared queue before it starts, so restart=redo would never redo one"
+            }
+            // The model's client redoes a charge without any read, so it has no version and is always rejected.
+            _ if self.restart == RestartPolicy::Redo
+                && self.fence.promise().versions
+                && self.workload.harm == Harm::DoubleDebits =>
+            {
+                "no version check stops a charge that is redone without looking, because it reads the new version. \
+                 Use fence idempotency, or restart=ask"
             }
             _ if pace == Pace::AtEachTick
                 && self.lock_at_least > self.lease

@@ -23,12 +23,13 @@ pub use client::ChubbyLock;
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, LockInfo, Service, lease_declaration};
-use crate::client::profile::{Lifetime, Profile};
+use crate::client::profile::{Lifetime, Profile, ProofTerms};
 use crate::consensus::raft::Config;
 use crate::harness::advice::Advice;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
+use crate::systems::cluster::lock_delay;
 use crate::systems::cluster::{Cluster, ClusterConfig, fault_targets};
 use server::Server;
 
@@ -54,7 +55,8 @@ const LOCK_DELAY: Setting = Setting::duration(
     "chubby_lock_delay",
     Duration::from_secs(60),
     "how long a lock is withheld after its holder's session expires, up to a minute",
-);
+)
+.at_most(lock_delay::LONGEST);
 
 const FSYNC: Setting =
     Setting::duration("chubby_fsync", Duration::from_millis(1), "fsync latency of a Chubby replica")
@@ -81,7 +83,12 @@ pub const LOCKS: &[LockInfo] = &[
 /// Returns the profile of one of the [`LOCKS`].
 pub(crate) fn profile(lock: &LockInfo) -> Profile {
     let session = Profile::session(Lifetime::Heartbeats).corrected_by("chubby", lock);
-    Profile { expiry_setting: Some(LOCK_DELAY.name), decisive_settings: &[LOCK_DELAY.name], ..session }
+    Profile {
+        expiry_setting: Some(LOCK_DELAY.name),
+        decisive_settings: &[LOCK_DELAY.name],
+        proof_terms: ProofTerms::with_token("the generation number in the sequencer"),
+        ..session
+    }
 }
 
 /// Fault targets.
@@ -97,7 +104,7 @@ fn lock_delay(config: &RunConfig) -> Duration {
     if config.lock.name == NO_DELAY {
         return Duration::ZERO;
     }
-    config.settings.duration(&LOCK_DELAY).min(Duration::from_secs(60))
+    config.settings.duration(&LOCK_DELAY).min(lock_delay::LONGEST)
 }
 
 /// A Chubby cell.

@@ -24,13 +24,14 @@ pub use client::ConsulLock;
 use crate::base::aims::{AFTER_ACQUIRE, FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
 use crate::client::lock::{ClientMisuse, Family, LockInfo, Service, lease_declaration};
-use crate::client::profile::{Lifetime, Profile};
+use crate::client::profile::{Lifetime, Profile, ProofTerms};
 use crate::consensus::DiskWait;
 use crate::consensus::raft::Config;
 use crate::harness::advice::{Advice, Hazard};
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
+use crate::systems::cluster::lock_delay;
 use crate::systems::cluster::{Cluster, ClusterConfig, REQUEST, fault_targets};
 use server::Server;
 
@@ -57,7 +58,8 @@ const LOCK_DELAY: Setting = Setting::duration(
     "consul_lock_delay",
     Duration::from_secs(15),
     "how long a lock is withheld after its holder's session ends (LockDelay), up to a minute",
-);
+)
+.at_most(lock_delay::LONGEST);
 const CHECK_FAILS_AFTER: Setting = Setting::duration(
     "consul_check_fails_after",
     Duration::ZERO,
@@ -123,6 +125,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         has_own_retry_delay: true,
         // A late read can return the next holder's index.
         has_unique_tokens: !matches!(lock.name, LOCK_INDEX | LATE_INDEX),
+        proof_terms: ProofTerms::with_token("the key's ModifyIndex at the acquire, not its LockIndex"),
         expiry_setting: Some(LOCK_DELAY.name),
         decisive_settings: &[LOCK_DELAY.name, CHECK_FAILS_AFTER.name],
         ..Profile::session(Lifetime::Renewable).corrected_by("consul", lock)
@@ -159,7 +162,7 @@ fn lock_delay(config: &RunConfig) -> Duration {
     if config.lock.name == NO_DELAY {
         return Duration::ZERO;
     }
-    config.settings.duration(&LOCK_DELAY).min(Duration::from_secs(60))
+    config.settings.duration(&LOCK_DELAY).min(lock_delay::LONGEST)
 }
 
 fn check_fails_after(config: &RunConfig) -> Option<Duration> {

@@ -31,7 +31,7 @@ pub use client::EtcdLock;
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, LockInfo, Service, lease_declaration};
-use crate::client::profile::{Lifetime, Profile};
+use crate::client::profile::{Lifetime, Profile, ProofTerms};
 use crate::consensus::Flaw;
 use crate::consensus::raft::Config;
 use crate::harness::advice::{Advice, Hazard};
@@ -108,6 +108,8 @@ fn granted_ttl(lease: Duration) -> Duration {
     Duration::from_secs((lease.as_millis().div_ceil(1000) as u64).max(server::MIN_TTL_S))
 }
 
+const PROOF_TERMS: ProofTerms = ProofTerms::with_token("the create revision of the holder's key");
+
 /// Returns the profile of one of the [`LOCKS`].
 pub(crate) fn profile(lock: &LockInfo) -> Profile {
     let corrected = match lock.name {
@@ -124,6 +126,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         lease_limits,
         omits,
         keeps_acknowledged_writes,
+        proof_terms: PROOF_TERMS,
         ..Profile::session(Lifetime::Renewable)
     }
 }

@@ -23,7 +23,7 @@ pub use client::LeaseLock;
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
 use crate::client::lock::{ClientMisuse, Family, LockInfo, Service, lease_declaration};
-use crate::client::profile::{Lifetime, Profile};
+use crate::client::profile::{Lifetime, Profile, ProofTerms};
 use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
 use crate::harness::requests::OWNER_SCOPE;
@@ -72,6 +72,10 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         is_timed_by_waiters: true,
         has_own_retry_delay: true,
         releases_before_stopping: true,
+        // `leaseTransitions` stays the same when one identity acquires again, and restarts with a new Lease.
+        proof_terms: ProofTerms::with_token(
+            "the resourceVersion of the acquiring write, which client-go does not return, and not leaseTransitions",
+        ),
         ..Profile::durable(Lifetime::Election).corrected_by("kubernetes", lock)
     }
 }

@@ -105,7 +105,7 @@ const FLUSH: Setting = Setting::choice(
 )
 .with_detail(
     "`innodb_flush_log_at_trx_commit` 1, 2 or 0. `write` loses up to 1 s in a power failure, and `off` also in a \
-     crash of the process.",
+     crash of the process. With a binary log, `sync` also stands for `sync_binlog=1`.",
 );
 const FSYNC: Setting =
     Setting::duration("mysql_fsync", Duration::from_millis(1), "fsync latency of a MySQL server's disk")
@@ -118,7 +118,7 @@ pub(crate) const ADVICE: &[Advice] = &[
     Advice::on(&ISOLATION).apply(&[("read-committed", "run the transaction at READ COMMITTED")]),
     Advice::on(&FLUSH)
         .safe(&[(Hazard::Crash, &["sync"])])
-        .apply(&[("sync", "set innodb_flush_log_at_trx_commit to 1 in MySQL")]),
+        .apply(&[("sync", "set innodb_flush_log_at_trx_commit and sync_binlog to 1 in MySQL")]),
 ];
 
 const FAMILY: Family = Family {

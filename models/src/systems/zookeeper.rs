@@ -36,7 +36,7 @@ use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
 use crate::client::lock::LockInfo;
 use crate::client::lock::{Family, Service, lease_declaration};
-use crate::client::profile::{Lifetime, Profile};
+use crate::client::profile::{Lifetime, Profile, ProofTerms};
 use crate::consensus::DiskWait;
 use crate::consensus::raft::Config;
 use crate::harness::config::RunConfig;
@@ -82,6 +82,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         // A follower responds first, and reports to the leader up to half a tick later.
         acknowledges_late_renewals: true,
         reports_suspension: true,
+        proof_terms: ProofTerms::with_token("the czxid of the holder's znode, not its sequence number"),
         has_unique_tokens: variants::behaviour(lock).1 != Some(variants::Deviation::SequenceToken),
         ..Profile::session(Lifetime::Heartbeats)
     };

@@ -22,14 +22,10 @@ pub(super) fn test_suite(outcome: &DesignOutcome, program: &Program) -> TestSuit
             {
                 suite.add(test, status(&cell));
             }
-            for (flag, reason) in review.original.design.ignored_settings() {
-                suite.add(
-                    format!("The setting {flag}"),
-                    TestStatus::skipped(format!("not simulated: {reason}")),
-                );
-            }
         }
-        Err(message) if outcome.exit == Exit::Interrupted => suite.add(VERDICT, TestStatus::skipped(message)),
+        Err(message) if outcome.exit == Exit::Interrupted => {
+            suite.add(VERDICT, TestStatus::error("interrupted", message));
+        }
         Err(message) => suite.add(VERDICT, TestStatus::error("bad input", message)),
     }
     suite

@@ -3,7 +3,6 @@
 //! `defects` words each defect, and `choice` compares several designs.
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::internal::proof::Proof;
 use fencepost_scenarios::review::{Assessment, Candidate, Condition, Defect, Review};
 use fencepost_scenarios::storage::Storage;
 
@@ -47,8 +46,9 @@ pub(super) fn problem_with(review: &Review, has_room: bool) -> String {
     // A stall, or else an outage above the team's limit, is reported even beside a worse defect.
     let outage = defects.iter().copied().find(|defect| matches!(defect, Defect::Stalls | Defect::LongOutage));
     sentences.extend(outage.filter(|defect| *defect != worst).map(|defect| describe(original, defect)));
-    // With a fix, the table is enough for the design as it was given.
-    let proof = if has_room && review.fix.is_none() { proof::summary(original) } else { String::new() };
+    // With a fix, the table is enough for the design as it was given, unless the model is the only evidence.
+    let states_proof = has_room && review.fix.is_none() || worst == Defect::Unreproduced;
+    let proof = if states_proof { proof::summary(original) } else { String::new() };
     sentences.join(" ") + &proof
 }
 
@@ -76,15 +76,10 @@ pub(super) fn conditions(assessment: &Assessment, follows_proof: bool) -> String
     if clauses.is_empty() { clauses } else { format!(" {subject} assumes that {clauses}.") }
 }
 
-/// States a tested change, and how far the tests support it. Unless `states_proof`, it mentions the model only to warn
-/// of a failure that is still possible.
+/// States a tested change, and how far the tests support it. Unless `states_proof`, it leaves out the proof.
 pub(crate) fn change(review: &Review, candidate: &Candidate, states_proof: bool) -> String {
     let changed = &candidate.assessment;
-    let proof = if states_proof || changed.proof() == Proof::Possible {
-        proof::summary(changed)
-    } else {
-        String::new()
-    };
+    let proof = if states_proof { proof::summary(changed) } else { String::new() };
     let evidence = match changed.exit() {
         Exit::AsExpected => {
             format!("With that, {}{proof}{}", passed(review, changed), conditions(changed, states_proof))

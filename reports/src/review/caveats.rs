@@ -31,15 +31,7 @@ fn caveats(review: &Review, includes_library: bool, never_tested: Option<&str>) 
         ("Outage", Vec::from_iter(super::outage::advice(review.best()))),
         ("Remains", remaining(review)),
         ("Assumed", Vec::from_iter(assumed(review))),
-        (
-            "Not tested",
-            [
-                ignored(&review.original.design),
-                untested(review),
-                Vec::from_iter(never_tested.map(str::to_owned)),
-            ]
-            .concat(),
-        ),
+        ("Not tested", Vec::from_iter(untested(review).into_iter().chain(never_tested.map(str::to_owned)))),
         ("Model omits", omissions(review, includes_library)),
     ]
 }
@@ -59,12 +51,6 @@ pub(crate) fn everyday(review: &Review) -> Term {
         .then_some("A flushed or evicted lock left the data correct.");
     let text = Vec::from_iter(deployment.as_deref().into_iter().chain(flush)).join(" ");
     ("Events", Vec::from_iter((!text.is_empty()).then_some(text)))
-}
-
-/// Names each of the team's settings that no run used.
-fn ignored(design: &Design) -> Vec<String> {
-    let by_reason = group(design.ignored_settings().into_iter().map(|(flag, reason)| (reason, flag)));
-    by_reason.into_iter().map(|(reason, flags)| format!("{} (no effect: {reason}).", listed(flags))).collect()
 }
 
 /// Returns what the model lacks of the servers and, if asked, of the library.
@@ -143,7 +129,10 @@ pub(crate) fn server_defaults(design: &Design, has_lease: bool) -> impl Iterator
             || !has_lease && lock.profile().idle_setting.is_some_and(|idle| idle.name == *name)
     };
     let names = lock.family.settings.iter().map(|setting| setting.name);
-    names.filter(is_decisive).filter_map(|name| unset_value(design, name))
+    names
+        .filter(is_decisive)
+        .filter(|name| !design.ignores(name))
+        .filter_map(|name| unset_value(design, name))
 }
 
 /// Reports the side effects that a correct ledger hides.

@@ -58,6 +58,7 @@ pub(super) fn describe(assessment: &Assessment, defect: Defect) -> String {
             "{INTACT} two clients held the lock at once, and no check in the storage rules out that {}.",
             harm(assessment, None)
         ),
+        Defect::Unreproduced => format!("{INTACT} nothing rules that out."),
         Defect::LossyStorage => lossy_storage(assessment),
         Defect::InternalError => {
             "The search hit an internal error, which --save writes to a file.".to_owned()
@@ -282,12 +283,6 @@ fn late_tick(assessment: &Assessment) -> &'static str {
 /// Returns a sentence for each test that could not have shown a failure.
 pub(super) fn testing_gaps(assessment: &Assessment) -> Vec<String> {
     let mut sentences = Vec::new();
-    if let Some(lock) = assessment.design.omitted_pooler() {
-        sentences.push(format!(
-            "Your pooler shares the session that holds the lock, but these runs had no pooler. Review --lock {} instead.",
-            lock.name
-        ));
-    }
     let scripted = [&assessment.baseline].into_iter().chain(&assessment.faults);
     let outcomes = scripted.map(|test| (test.outcome.clone(), table::noun(test)));
     let outcomes = outcomes.chain([(assessment.other_faults(), "the search")]);

@@ -5,7 +5,6 @@ use fencepost_scenarios::command_line::{self, Program};
 use fencepost_scenarios::fault::telling::in_full;
 use fencepost_scenarios::hunt::{Finding, Nature};
 use fencepost_scenarios::internal::labelled;
-use fencepost_scenarios::internal::proof::Proof;
 use fencepost_scenarios::review::{Assessment, Candidate, Defect, Outcome, Review};
 
 use super::{answer, changes, listed, table};
@@ -136,7 +135,7 @@ fn shortfall(Candidate { assessment, .. }: &Candidate) -> String {
         Some(Defect::BlindRetries) => "it repeats writes that may have been applied",
         Some(Defect::Unfenced) => "nothing rules out harm from two holders",
         Some(Defect::InternalError) => "the search hit an internal error",
-        None if assessment.proof() == Proof::Possible => "the model still corrupts the data",
+        Some(Defect::Unreproduced) => "the model still corrupts the data",
         _ => "it could not be fully tested",
     }
     .to_owned()

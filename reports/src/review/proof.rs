@@ -2,7 +2,7 @@
 //! either a theorem that the data stays correct, or the shortest steps that corrupt it.
 
 use fencepost_scenarios::internal::proof::{Narration, Proof, Theorem};
-use fencepost_scenarios::review::{Assessment, Review};
+use fencepost_scenarios::review::{Assessment, Defect, Review};
 use fencepost_scenarios::storage::Storage;
 
 use super::table;
@@ -38,9 +38,9 @@ pub(super) fn summary(assessment: &Assessment) -> String {
 /// Returns a counterexample as one paragraph, if the verdict alone does not explain the failure: the runs have missed
 /// it, or it gets past a fence.
 pub(crate) fn in_brief(review: &Review) -> Term {
-    let narration = match review.best().proof() {
-        Proof::Possible => review.best().shortest_failure(),
-        _ => review.original.explanation().filter(|narration| narration.gap.is_some()),
+    let narration = match review.original.defects().contains(&Defect::Unreproduced) {
+        true => review.original.shortest_failure(),
+        false => review.original.explanation().filter(|narration| narration.gap.is_some()),
     };
     let paragraph = narration.map(|narration| format!("{} {}", narration.steps.join(" "), narration.outcome));
     ("Steps", Vec::from_iter(paragraph))

@@ -351,11 +351,8 @@ pub(crate) fn describe(design: &Design, granted_ns: i64) -> String {
         _ => format!("Lease of {requested} ({}), {renewal}", adjusted_lease(design, granted_ns)),
     };
     let check = if design.lacks_check() { "no check that the lock is still held".to_owned() } else { check };
-    let ignored = design.ignored_settings();
-    // The lease has its own clause, and a setting without effect is listed among the caveats.
-    let is_shown =
-        |flag: &String| !flag.starts_with("lease=") && ignored.iter().all(|(other, _)| other != flag);
-    let settings = design.settings().into_iter().filter(is_shown);
+    // The lease has its own clause.
+    let settings = design.settings().into_iter().filter(|flag| !flag.starts_with("lease="));
     let traits = if design.has_lock() { vec![lease, check, token] } else { vec!["No lock".to_owned()] };
     let client = Vec::from_iter(traits.into_iter().chain(settings)).join("; ");
     match design.row().fence {

@@ -17,6 +17,7 @@ use std::mem::discriminant;
 use fencepost_checker::history::{CheckDepth, FenceMode};
 use fencepost_models::catalogue::behaviour::{DEADLINE_CHECK, MISTAKE, RENEW, has_lease};
 use fencepost_models::client::lock::DataPlacement;
+use fencepost_models::internal::advice::Hazard;
 
 use crate::advice::safeguards::separate_data;
 use crate::definition::design::{Design, Test};
@@ -125,6 +126,10 @@ impl Evidence<'_> {
             // A store that holds both the lock and the data protects that only if it loses no writes.
             if design.row.lock.data != DataPlacement::Elsewhere {
                 steps.extend(design.durability_fixes().unwrap_or_default());
+            }
+            // No run shows which setting to change, but a counter that a crash resets would repeat a token.
+            if design.relies_on_tokens() && self.defects().contains(&Defect::Unreproduced) {
+                steps.extend(design.safeguards().against(Hazard::Crash));
             }
             steps.extend(design.retry_fixes());
             steps.extend(fences);

@@ -187,6 +187,7 @@ impl Review {
         self.original.search_stalls(options)?;
         self.original.run_hunt(options)?;
         self.original.challenge(None, options)?;
+        self.original.is_searched = true;
         self.decisive_timers = self.original.decisive_timers(options);
         if self.original.needs_fix() && stage > Stage::Original {
             self.search(stage, advisor, options, progress)?;

@@ -2,11 +2,12 @@
 
 use fencepost_checker::history::RetryPolicy;
 use fencepost_models::base::policy::OwnerScope;
-use fencepost_models::catalogue::behaviour::{Mistake, has_lease};
+use fencepost_models::catalogue::behaviour::{Mistake, RENEW_EVERY, has_lease};
 use fencepost_models::catalogue::{self, is_addressable};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::client::profile::{Lifetime, Profile};
 use fencepost_models::internal::DATA;
+use fencepost_models::internal::advice::{self, Hazard};
 use fencepost_models::workload::Pace;
 
 use crate::definition::parameters::{Origin, Parameter, Parameters};
@@ -31,6 +32,8 @@ pub struct Design {
     pub(crate) max_outage_ns: Option<u64>,
     /// Whether that limit leaves out the permanent loss of a lock's only server.
     pub(crate) accepts_server_loss: bool,
+    /// Whether the design comes from a file that names no workload, so that its other values imply one.
+    pub(crate) has_implied_workload: bool,
     /// The path of the design file, if there is one.
     pub(crate) file: Option<String>,
 }
@@ -225,14 +228,10 @@ impl Design {
             && self.row.workload.pace != Pace::AtEachTick
     }
 
-    /// Returns each of the team's settings that has no effect on the runs, as `key=value` with the reason.
+    /// Returns `true` if the runs do not depend on one of the servers' settings, given the others.
     #[doc(hidden)]
-    pub fn ignored_settings(&self) -> Vec<(String, String)> {
-        let reason = |name: &str| {
-            self.scenario.why_ignored(self.row.lock, name).or_else(|| why_unused(name, self.row))
-        };
-        let ignored = |given: &Parameter| Some((self.parameters().flag(&given.name), reason(&given.name)?));
-        overrides(&self.scenario).filter_map(ignored).collect()
+    pub fn ignores(&self, name: &str) -> bool {
+        self.scenario.why_ignored(self.row.lock, name).is_some()
     }
 
     /// Returns `true` if the design's client works on, whatever happens to its lease.
@@ -269,7 +268,36 @@ pub fn behind_pooler(lock: &LockInfo) -> Option<&'static LockInfo> {
     catalogue::built_in_locks().find(|other| is_exposed && is_pooled(other.profile()))
 }
 
-/// Returns why a setting has no effect on a lock, or `None` if it applies.
+/// Returns the lock [behind a pooler](behind_pooler), if the named setting configures that pooler. To drop such a setting
+/// would hide what breaks the lock.
+pub(crate) fn pooled_by(name: &str, lock: &LockInfo) -> Option<&'static LockInfo> {
+    advice::named(name)?.safe_values(Hazard::SharedSession).and_then(|_| behind_pooler(lock))
+}
+
+/// Returns why the runs of a row would not follow a setting, or `None` if they would. Beyond a [`refusal`], the workload
+/// or the other settings can leave it without effect.
+pub(crate) fn why_unsimulated(scenario: &Scenario, row: Row, setting: &Parameter) -> Option<String> {
+    let name = &*setting.name;
+    let of_renewals = || {
+        let config = scenario.run_config(row, 0);
+        let why = match config.renew_every() {
+            None => "the client does not renew",
+            Some(every) if every == config.settings.duration(&RENEW_EVERY) => "renew_every takes precedence",
+            Some(_) => return None,
+        };
+        (name == "renewals").then(|| why.to_owned())
+    };
+    let of_servers = || {
+        let why = scenario.why_ignored(row.lock, name)?;
+        Some(match pooled_by(name, row.lock) {
+            Some(pooled) => format!("{why}; behind a pooler, it is the lock {}", pooled.name),
+            None => why,
+        })
+    };
+    refusal(scenario, row, setting).or_else(of_servers).or_else(|| why_unused(name, row)).or_else(of_renewals)
+}
+
+/// Returns why a lock cannot have a setting, or `None` if it can.
 pub(crate) fn refusal(scenario: &Scenario, row: Row, setting: &Parameter) -> Option<String> {
     if setting.name == "lease" && !has_lease(row.lock) {
         return Some("the lock has no lease".to_owned());

@@ -31,10 +31,20 @@ const fn for_ticks(name: &'static str) -> PartialUse {
     }
 }
 
-const PARTIAL_USES: [PartialUse; 4] = [
+const PARTIAL_USES: [PartialUse; 6] = [
     for_ticks("tick_every"),
     for_ticks("schedule"),
     for_ticks("lock_at_least"),
+    PartialUse {
+        name: "restart",
+        reason: "a restarted client of the tick workload waits for the next tick",
+        is_used_by: |row| row.workload.pace != Pace::AtEachTick,
+    },
+    PartialUse {
+        name: "attempts",
+        reason: "it needs the ledger or invoice workload",
+        is_used_by: |row| row.workload.pace == Pace::OneAfterTheOther && !row.workload.elects_leader(),
+    },
     PartialUse {
         name: "fsync",
         reason: "the data is not in a separate ledger",

@@ -52,7 +52,7 @@ impl Design {
     }
 }
 
-/// A reason why a design does not pass, ordered from most to least severe.
+/// A reason why a design does not pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -81,6 +81,8 @@ pub enum Defect {
     Untested,
     /// The model panicked, or recorded an impossible history.
     InternalError,
+    /// The untimed model corrupts the data, although no run did.
+    Unreproduced,
 }
 
 impl Defect {
@@ -97,12 +99,12 @@ impl Defect {
 
     /// Returns `true` if the defect lies in the design, rather than in its tests.
     pub fn needs_fix(self) -> bool {
-        self < Defect::Untested
+        !matches!(self, Defect::Untested | Defect::InternalError)
     }
 
     /// Returns `true` if the data survived every run, but nothing guarantees that.
     pub(crate) fn is_unguarded(self) -> bool {
-        (Defect::BadTokens..=Defect::LossyStorage).contains(&self)
+        (Defect::BadTokens..=Defect::LossyStorage).contains(&self) || self == Defect::Unreproduced
     }
 
     /// Returns `true` if the defect concerns the lock's availability after a fault.
@@ -153,6 +155,8 @@ pub(crate) struct Searched {
     pub has_bad_tokens: bool,
     /// Whether the client repeats writes, and no run got it to do so.
     pub has_untried_retry: bool,
+    /// Whether every search has ended.
+    pub is_complete: bool,
 }
 
 impl Searched {
@@ -208,8 +212,6 @@ impl<'a> Evidence<'a> {
         let write_loss = design.write_loss();
         // Clean runs cannot vouch for servers that may lose a write under any settings.
         let is_untested = write_loss == Some(WriteLoss::Unavoidable)
-            // The team has a pooler that the model of this lock lacks.
-            || design.omitted_pooler().is_some()
             || self.any_outcome(|outcome| matches!(outcome, Outcome::Inconclusive(_)))
             // An outage that was cut off no longer matters once another has exceeded the limit.
             || self.has_unmeasured_outage() && !has_long_outage
@@ -217,6 +219,9 @@ impl<'a> Evidence<'a> {
             || design.max_outage_ns().is_some() && design.has_lock() && self.lacks_outage();
         // A proof settles a mere doubt about the data.
         let is_unproved = || self.proof().theorem().is_none();
+        // A defect ends the searches for a candidate, so this one must wait until they have tried to reproduce it.
+        let is_unreproduced =
+            searched.is_complete && !self.is_broken_at_rest() && self.proof() == Proof::Possible;
         let all = [
             (Defect::FailsWithoutFault, self.fails_without_fault()),
             (Defect::CorruptsData, self.corrupts_data()),
@@ -227,6 +232,7 @@ impl<'a> Evidence<'a> {
             (Defect::BlindRetries, searched.has_untried_retry && is_unproved()),
             (Defect::Unfenced, self.has_overlaps() && !is_fenced(design.row()) && is_unproved()),
             (Defect::LossyStorage, write_loss.is_some_and(|loss| loss != WriteLoss::Unavoidable)),
+            (Defect::Unreproduced, is_unreproduced),
             (Defect::MarginalOutage, self.outages().any(is_marginal)),
             (Defect::Untested, is_untested),
             (Defect::InternalError, searched.hunt == Some(Exit::OurFault)),

@@ -122,8 +122,7 @@ impl Design {
 
     /// Returns the variant of the lock that runs behind a pooler, if the team has configured a pooler that
     /// shares sessions but has chosen a lock whose model has none. The runs then ignore that setting.
-    #[doc(hidden)]
-    pub fn omitted_pooler(&self) -> Option<&'static LockInfo> {
+    pub(crate) fn omitted_pooler(&self) -> Option<&'static LockInfo> {
         let mut sharing = self.safeguards().unsafe_settings(Hazard::SharedSession);
         sharing.find(|(name, _)| self.sets(name)).and_then(|_| behind_pooler(self.row.lock))
     }

@@ -9,7 +9,6 @@ use fencepost_scenarios::builtin::LoadError;
 use fencepost_scenarios::internal::{default_workload, settings_for};
 use fencepost_scenarios::review::Design;
 use fencepost_scenarios::selection::RowFilter;
-use fencepost_scenarios::storage::Storage;
 use fencepost_scenarios::{Scenario, SetError};
 
 use super::Arguments;
@@ -41,23 +40,21 @@ fn from_flags(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Vec<Desi
     let locks = Vec::from_iter(names.iter().filter_map(|name| catalogue::lock(name)));
     let (_, settings) = settings(set, &locks)?;
     let fence = fence.as_deref().unwrap_or("off");
-    // Designs are compared under one workload, so a scheduler among other locks does not decide it.
-    let defaults =
-        Vec::from_iter(locks.iter().map(|lock| default_workload(&settings, lock, fence, *storage)));
-    let common_default = match defaults.as_slice() {
-        [first, others @ ..] if locks.len() == names.len() && others.iter().all(|other| other == first) => {
-            *first
-        }
-        _ => storage.and_then(Storage::default_workload),
+    let is_diagnosis = arguments.incident.is_diagnosis();
+    // A diagnosis runs each cause under the workload that shows it.
+    let is_usable = |name: &&str| {
+        let pair = catalogue::workload(name).zip(catalogue::fence(fence));
+        !is_diagnosis || pair.is_some_and(|(workload, fence)| workload.can_have(fence))
     };
+    let implied = default_workload(&settings, &locks, *storage).filter(is_usable);
     let filter = RowFilter {
         locks: names,
         fences: vec![fence.to_owned()],
-        workloads: Vec::from_iter(workload.as_deref().or(common_default).map(str::to_owned)),
+        workloads: Vec::from_iter(workload.as_deref().or(implied).map(str::to_owned)),
         ..RowFilter::default()
     };
-    let designs =
-        Design::select(&settings, &filter).map_err(|error| overrides::as_typed(error, set, &locks))?;
+    let select = if is_diagnosis { Design::select_for_diagnosis } else { Design::select };
+    let designs = select(&settings, &filter).map_err(|error| overrides::as_typed(error, set, &locks))?;
     let selected = Vec::from_iter(designs.iter().map(|design| design.row().lock));
     screen.notes(&settings.setting_notes(&selected));
     Ok(designs)
@@ -65,11 +62,11 @@ fn from_flags(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Vec<Desi
 
 /// Loads a design file, and applies `--fence`, `--workload` and `--set` to it.
 fn from_file(path: &str, arguments: &Arguments, screen: &Screen) -> anyhow::Result<Design> {
-    let Arguments { fence, workload, set, .. } = arguments;
+    let Arguments { fence, workload, storage, set, .. } = arguments;
     let design = load(path, screen)?;
     let locks = [design.row().lock];
     let (parameters, _) = settings(set, &locks)?;
-    let amended = design.amended(fence.as_deref(), workload.as_deref(), &parameters);
+    let amended = design.amended_for(*storage, fence.as_deref(), workload.as_deref(), &parameters);
     amended.map_err(|error| overrides::as_typed(error, set, &locks))
 }
 

@@ -52,6 +52,11 @@ pub(super) struct IncidentArguments {
 }
 
 impl IncidentArguments {
+    /// Returns `true` if the command diagnoses an incident instead of reviewing the design.
+    pub(super) fn is_diagnosis(&self) -> bool {
+        self.symptom.is_some()
+    }
+
     /// Returns the incident and the answers about it, or `None` for an ordinary review.
     pub(super) fn incident(&self) -> anyhow::Result<Option<(Incident, Replies)>> {
         let Some(symptom) = self.symptom else { return Ok(None) };

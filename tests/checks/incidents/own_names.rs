@@ -12,7 +12,6 @@ fn a_library_takes_its_own_names_and_gives_its_advice_in_them() {
     for line in ["workload = \"tick\"", "lease = \"PT10M\"", "lock_at_least = \"30s\""] {
         assert!(printed.contains(line), "{printed}");
     }
-    assert!(review("--library shedlock-jdbc --fence cas --print").stdout.contains("workload = \"ledger\""));
     assert!(
         review("--library shedlock-jdbc --symptom ran-twice --apart 1s --seen in-turn -v")
             .stdout

@@ -13,7 +13,7 @@ use super::{diagnosis, names, review, unwrapped};
 use crate::support::refused;
 
 pub(super) fn design(lock: &str) -> Design {
-    let workload = default_workload(&Design::defaults(), catalogue::lock(lock).unwrap(), "off", None);
+    let workload = default_workload(&Design::defaults(), &[catalogue::lock(lock).unwrap()], None);
     let filter = RowFilter {
         locks: vec![lock.to_owned()],
         fences: vec!["off".to_owned()],

@@ -3,7 +3,10 @@
 use std::fs;
 use std::path::Path;
 
+use fencepost_reports::junit::whole_junit;
+use fencepost_scenarios::command_line::Program;
 use fencepost_scenarios::review::Design;
+use fencepost_scenarios::suite::{DesignOutcome, Report};
 use serde_json::{Value, json};
 
 use super::{text, words};
@@ -85,6 +88,33 @@ fn flags_override_a_file_and_keep_the_rest() {
 }
 
 #[test]
+fn a_file_implies_the_same_workload_as_the_flags() {
+    let dir = scratch("review-implied");
+    for (body, amendments, flags, workload) in [
+        ("lock = 'redis'\n[parameters]\ntick_every = '1h'", "", "--lock redis --set tick_every=1h", "tick"),
+        ("library = 'shedlock-jdbc'", "", "--library shedlock-jdbc", "tick"),
+        ("lock = 'redis'", "--set schedule=fixed-rate", "--lock redis", "tick"),
+        ("lock = 'redis'", "--storage http", "--lock redis", "invoice"),
+        ("lock = 'redis'", "--fence idempotency", "--lock redis", "invoice"),
+        ("lock = 'redis'\nworkload = 'ledger'", "--storage http", "--lock redis --workload ledger", "ledger"),
+    ] {
+        fs::write(dir.join("d.toml"), [HEAD, body].concat()).unwrap();
+        let [of_file, of_flags] = ["d.toml", flags]
+            .map(|design| run_in(&dir, &format!("review {design} {amendments} --print")).stdout);
+        assert!(of_file.contains(&format!("workload = \"{workload}\"")), "{body} {amendments}: {of_file}");
+        assert_eq!(of_file, of_flags);
+    }
+}
+
+#[test]
+fn the_junit_file_of_an_interrupted_review_has_an_error() {
+    let design = Design::parse("d.toml", &format!("{HEAD}lock = 'redis'")).unwrap();
+    let report = Report { program: Program::named("fencepost"), seeds: None, outcomes: Vec::new() };
+    let xml = whole_junit(report.with(&[DesignOutcome::interrupted(&design)])).unwrap();
+    assert!(xml.contains("<error") && !xml.contains("<skipped"), "{xml}");
+}
+
+#[test]
 fn a_mistake_in_a_file_gets_its_line_and_a_suggestion() {
     for (body, line, expected) in [
         ("library = \"redison\"", 2, "redisson"),
@@ -102,6 +132,9 @@ fn a_mistake_in_a_file_gets_its_line_and_a_suggestion() {
         ("lock = \"redis\"\n[parameters]\nfence = \"cas\"", 4, "move it above `[parameters]`"),
         ("lock = \"redis\"\n[parameters]\nclients = 1", 4, "never contended"),
         ("lock = \"etcd\"\n[parameters]\nredis_persistence = \"always\"", 4, "does not apply to etcd"),
+        ("library = \"shedlock-jdbc\"\nfence = \"version\"", 3, "cannot protect a scheduled job"),
+        ("lock = \"redis\"\nworkload = \"ledger\"\n[parameters]\ntick_every = \"1h\"", 5, "does not apply"),
+        ("lock = \"consul\"\n[parameters]\nlease = \"5s\"", 4, "refuse this lease"),
         ("lock = \"redis\"\n[requirements]\nmax_outtage = \"1s\"", 4, "did you mean `max_outage`?"),
         ("lock = \"redis\"\n[requirements]\nmax_outage = \"1s..2s\"", 4, "one positive duration"),
         ("lock = \"redis\"\n[requirements]\naccept_server_loss = true", 4, "without an outage limit"),

@@ -17,6 +17,9 @@ use futures_util::future::select;
 use crate::consensus::{Machine, Member};
 use crate::systems::cluster::registry::Registry;
 
+/// The longest lock-delay that Chubby and Consul apply.
+pub(crate) const LONGEST: Duration = Duration::from_secs(60);
+
 /// One server's lock-delay deadlines.
 #[derive(Debug)]
 pub(crate) struct LockDelay {

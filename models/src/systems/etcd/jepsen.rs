@@ -74,7 +74,8 @@ pub const LOCKS: &[LockInfo] = &[
 
 /// Returns the profile of one of the [`LOCKS`].
 pub(crate) fn profile(lock: &LockInfo) -> Profile {
-    Profile::session(Lifetime::Heartbeats).corrected_by("etcd-jepsen", lock)
+    let session = Profile::session(Lifetime::Heartbeats).corrected_by("etcd-jepsen", lock);
+    Profile { proof_terms: super::PROOF_TERMS, ..session }
 }
 
 /// An etcd cluster in which each client is pinned to one server.

@@ -7,8 +7,8 @@ use super::variants::{Algorithm, Variant, variant};
 use super::{FAMILY, FLUSH, ISOLATION, KEEPALIVE, WAIT_TIMEOUT, replicated};
 use crate::client::advice::{Prerequisite, Safeguard};
 use crate::client::lock::{DataPlacement, LockInfo};
-use crate::client::profile::{Deployment, Lifetime, Profile};
-use crate::systems::postgres::engine::{LeaseVariant, SILENCE_MAX};
+use crate::client::profile::{Deployment, Lifetime, Profile, ProofTerms};
+use crate::systems::postgres::engine::{LeaseVariant, SILENCE_MAX, sql_terms};
 
 /// ShedLock's `UTC_TIMESTAMP(3)` is the start of the statement, as `NOW()` is.
 const SINGLE: Deployment = Deployment {
@@ -47,6 +47,11 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         Algorithm::Row(_) => (Lifetime::Transaction, "mysql-replicated-for-update"),
     };
     let is_alone = !lifetime.has_lease() && lock.data == DataPlacement::Elsewhere;
+    let terms = ProofTerms {
+        // Recovery rolls back a commit that is missing from the binary log (MySQL bug 75519).
+        durability: &["sync_binlog=1 if the binary log is on"],
+        ..sql_terms(lifetime, "at READ COMMITTED, or with no earlier read in the transaction")
+    };
     let shared = Profile {
         is_row_lock: lifetime == Lifetime::Transaction,
         // A session counts how often it has taken a named lock.
@@ -66,6 +71,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
             FAILOVER_AFTER.name,
         ],
         waiter_timeout: SILENCE_MAX,
+        proof_terms: terms,
         ..Profile::durable(lifetime)
     };
     if *lock.family == FAMILY {
@@ -80,6 +86,13 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         Profile {
             has_async_replicas: true,
             safeguards: LOSSLESS,
+            proof_terms: ProofTerms {
+                durability: &[
+                    "sync_binlog and innodb_flush_log_at_trx_commit at 1",
+                    "no shutdown of the source while a commit waits for the replica",
+                ],
+                ..terms
+            },
             prerequisites: &[Prerequisite {
                 of: SEMI_SYNC_TIMEOUT.name,
                 setting: &SEMI_SYNC,

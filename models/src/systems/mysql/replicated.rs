@@ -2,7 +2,8 @@
 //!
 //! Sources: `replication-semisync` in the MySQL manual, and `semisync_source_plugin.cc`. A commit that waits for the
 //! replica needs only its write to the relay log, which by default is not synced. Deviations: both servers sync each
-//! commit, a promoted replica applies all that it has received, and a replica reconnects after 5 s.
+//! commit, a promoted replica applies all that it has received, and a replica reconnects after 5 s. A shutdown
+//! does not acknowledge the waiting commits, as `commitTrx` does, so a proof states that as a condition.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -31,7 +32,8 @@ pub(super) const SEMI_SYNC: Setting = Setting::choice(
 )
 .with_detail(
     "`rpl_semi_sync_source_wait_point`. With `after-commit`, other sessions see a commit while it waits. \
-     `strict` is `after-sync` with a timeout that never ends in practice, and `sync_relay_log=1`.",
+     `strict` is `after-sync` with a timeout that never ends in practice, and `sync_relay_log=1`. A real source that \
+     is shut down acknowledges its waiting commits without the replica, which is not modelled.",
 );
 pub(super) const SEMI_SYNC_TIMEOUT: Setting = {
     let meaning = "time after which commits stop waiting for the replica, until it has caught up";
@@ -58,7 +60,8 @@ pub(super) const TIMED_MODES: &[&str] = &["after-sync", "after-commit"];
 pub(crate) const ADVICE: &[Advice] = &[
     Advice::on(&SEMI_SYNC).safe(&[(Hazard::AsyncReplication, &["strict"])]).apply(&[(
         "strict",
-        "turn on semi-synchronous replication (AFTER_SYNC, the largest timeout, sync_relay_log=1)",
+        "turn on semi-synchronous replication (AFTER_SYNC, the largest timeout, sync_relay_log=1), and never shut \
+         down a source whose replica is away",
     )]),
     Advice::on(&SEMI_SYNC_TIMEOUT).needs(&SEMI_SYNC, TIMED_MODES),
 ];

@@ -19,7 +19,7 @@ pub use kept::KeptLock;
 pub(crate) use kept::{KeptSteps, Step};
 pub use lease::LeaseLock;
 pub(crate) use lease::LeaseVariant;
-pub(crate) use profile::profile;
+pub(crate) use profile::{profile, sql_terms};
 use variants::{Algorithm, algorithm};
 pub(super) use variants::{has_pooler, infos, is_lease, uses_client_clocks};
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use fencepost_checker::history::{self, LockId, TokenOrigin};
 use fencepost_sim::{FaultEvent, HostId, NodeId, World};
 
-pub(crate) use super::client::{KeptSteps, LeaseVariant, Step};
+pub(crate) use super::client::{KeptSteps, LeaseVariant, Step, sql_terms};
 pub(crate) use super::dialect::Dialect;
 pub(crate) use super::error::{
     CONNECTION_LOST, DEADLOCK, IDLE_IN_TRANSACTION, IDLE_SESSION, LOCK_TIMEOUT, READ_ONLY,

@@ -45,7 +45,10 @@ pub(super) const SYNCHRONOUS: Setting = Setting::choice(
     &["off", "on", "strict"],
     "whether commits wait for the standby (synchronous replication)",
 )
-.with_detail("`on`: only while a standby is connected. `strict`: commits block without one.");
+.with_detail(
+    "`on`: only while a standby is connected. `strict`: commits block without one. In both, a real commit \
+     that is cancelled while it waits succeeds without the standby, which is not modelled.",
+);
 pub(super) const WATCHDOG: Setting = Setting::choice(
     "patroni_watchdog",
     &["off", "on"],
@@ -56,8 +59,8 @@ pub(crate) const ADVICE: &[Advice] = &[
     Advice::on(&SYNCHRONOUS)
         .safe(&[(Hazard::AsyncReplication, &["on", "strict"]), (Hazard::LonePrimary, &["strict"])])
         .apply(&[
-            ("on", "turn on synchronous_mode in Patroni"),
-            ("strict", "turn on synchronous_mode_strict in Patroni"),
+            ("on", "turn on synchronous_mode in Patroni, and never trust a cancelled commit"),
+            ("strict", "turn on synchronous_mode_strict in Patroni, and never trust a cancelled commit"),
         ]),
     Advice::on(&START_TIMEOUT).apply(&[(ANY, "set primary_start_timeout to {} in Patroni")]),
     Advice::on(&WATCHDOG).safe(&[(Hazard::SplitBrain, &["on"])]),

@@ -46,7 +46,7 @@ pub(super) const VERSION: Setting =
     Setting::choice("redis_version", &["current", "7.4"], "Redis version, for version-specific bugs")
         .with_detail(
             "`7.4`: with `redis_persistence = \"everysec\"`, `WAITAOF` returns before the fsync \
-     (redis/redis#13793).",
+     (redis/redis#13793). So does Valkey from 8.0 to 9.2.",
         );
 
 /// Measured fsync latency: p50 3.8 ms, p99 7.3 ms.
@@ -69,9 +69,7 @@ pub(super) const ADVICE: &[Advice] = &[
     Advice::on(&PERSISTENCE)
         .safe(&[(Hazard::Crash, &["always"]), (Hazard::MissingLog, &["always", "everysec"])])
         .apply(&[("always", "have Redis sync each write to disk (appendonly yes, appendfsync always)")]),
-    Advice::on(&VERSION)
-        .safe(&[(Hazard::EarlyAcknowledgement, &["current"])])
-        .needs(&PERSISTENCE, &["everysec"]),
+    Advice::on(&VERSION).needs(&PERSISTENCE, &["everysec"]),
     // A server also syncs its configuration file when its role changes.
     Advice::on(&FSYNC)
         .needs(&PERSISTENCE, PERSISTENT)

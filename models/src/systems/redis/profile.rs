@@ -7,7 +7,7 @@ use fencepost_checker::history::CheckDepth;
 use super::persistence::{LOADING, PERSISTENCE};
 use super::replicated::DOWN_AFTER;
 use crate::client::lock::LockInfo;
-use crate::client::profile::{Deployment, Lifetime, Profile};
+use crate::client::profile::{Deployment, Lifetime, Profile, ProofTerms};
 
 const SINGLE: Deployment = Deployment::new("single", "one Redis server");
 const SENTINEL: Deployment = Deployment {
@@ -22,6 +22,7 @@ pub(super) const LEASE: Profile = Profile {
     storage: Some("redis"),
     can_hold_data: true,
     startup_setting: Some(LOADING.name),
+    proof_terms: ProofTerms::with_token("the result of INCR on a counter that never expires"),
     ..Profile::durable(Lifetime::Renewable)
 };
 

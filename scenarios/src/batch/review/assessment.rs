@@ -97,6 +97,8 @@ pub struct Assessment {
     pub(super) search_overlapped: bool,
     /// Whether the client may repeat a write in a way that no run has provoked.
     pub(super) has_untried_retry: bool,
+    /// Whether every search has ended.
+    pub(super) is_searched: bool,
     /// The hunt for data anomalies. `search` also builds and runs its trials with it.
     pub(super) prepared: Hunt,
 }
@@ -251,6 +253,7 @@ impl Assessment {
             token_breaks: Vec::new(),
             search_overlapped: false,
             has_untried_retry: false,
+            is_searched: false,
             hunt: None,
             hunt_broke_tokens: false,
             liveness_hunt: None,
@@ -360,6 +363,7 @@ impl Assessment {
             has_loss: hunt == Some(Exit::Safety) || self.witnesses.iter().any(|witness| witness.is_loss),
             has_overlap: self.search_overlapped,
             has_untried_retry: self.has_untried_retry,
+            is_complete: self.is_searched,
             has_stall: self.stall().is_some(),
             has_bad_tokens: self.hunt_broke_tokens || self.witnesses.iter().any(|witness| !witness.is_loss),
         };

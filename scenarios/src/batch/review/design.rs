@@ -1,15 +1,18 @@
 //! Creates, validates and changes designs, and expresses them as command-line flags and as hunts.
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::catalogue::behaviour::has_lease;
+use fencepost_models::catalogue::behaviour::{MISTAKE, has_lease};
 use fencepost_models::catalogue::{self, Library};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_models::workload::{Pace, WORKLOADS};
+use fencepost_models::internal::DATA;
+use fencepost_models::workload::{Harm, Pace, WORKLOADS, WorkloadInfo};
 
 use super::{Design, ReviewError};
 use crate::batch::hunt::{self, Hunt, HuntError, Property, Request};
-use crate::definition::design::{overrides, refusal, server_of, with_external_data};
-use crate::definition::parameters::{DEPLOYMENT, Parameters};
+use crate::definition::design::{
+    overrides, pooled_by, refusal, server_of, why_unsimulated, with_external_data,
+};
+use crate::definition::parameters::{DEPLOYMENT, Parameter, Parameters};
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection};
 use crate::definition::storage::Storage;
@@ -31,6 +34,9 @@ const TIME_MAX_NS: i64 = 24 * 3_600 * 1_000_000_000;
 /// The longest slow or lossy link in the search of a design with a long lease and heartbeats.
 const FLAKY_MAX_NS: i64 = 120_000_000_000;
 
+/// A function that returns why a row does not get a setting, or `None` if it does.
+type Objection = fn(&Scenario, Row, &Parameter) -> Option<String>;
+
 impl Design {
     /// Returns the scenario to which the settings of a review are applied.
     pub fn defaults() -> Scenario {
@@ -40,33 +46,58 @@ impl Design {
     /// Returns one design for each lock of `filter`, with the overrides of `scenario` that apply to that lock.
     ///
     /// # Errors
-    /// Fails if a name is unknown, a lock does not support the fence, or an override applies to no lock.
+    /// Fails if a name is unknown, a lock or workload does not support the fence, or the runs of no lock would follow
+    /// an override.
     pub fn select(scenario: &Scenario, filter: &RowFilter) -> Result<Vec<Design>, ReviewError> {
+        check_fences(filter).map_err(ReviewError::Invalid)?;
+        let designs = Design::select_unless(why_unsimulated, scenario, filter)?;
+        designs.iter().try_for_each(Design::check_lease).map_err(ReviewError::Invalid)?;
+        Ok(designs)
+    }
+
+    /// Selects designs like [`Design::select`], but keeps a setting that the lock has and its runs do not follow. A
+    /// diagnosis chooses its own workloads, and can name such a setting as a cause.
+    #[doc(hidden)]
+    pub fn select_for_diagnosis(scenario: &Scenario, filter: &RowFilter) -> Result<Vec<Design>, ReviewError> {
+        Design::select_unless(refusal, scenario, filter)
+    }
+
+    fn select_unless(
+        objection: Objection,
+        scenario: &Scenario,
+        filter: &RowFilter,
+    ) -> Result<Vec<Design>, ReviewError> {
         let mut rows = Selection::of(scenario, filter).map_err(HuntError::from)?.rows;
         rows.dedup_by_key(|(row, _)| row.lock);
         check_testable(&scenario.parameters).map_err(|(_, why)| ReviewError::Invalid(why))?;
         for setting in overrides(scenario) {
-            let refusal = |(row, _): &(Row, u64)| {
-                Some(format!("{} ({})", row.lock.name, refusal(scenario, *row, setting)?))
-            };
-            // A setting is an error only if every selected lock refuses it.
-            if let Some(refusals) = rows.iter().map(refusal).collect::<Option<Vec<_>>>() {
+            let refusals = Vec::from_iter(rows.iter().filter_map(|(row, _)| {
+                Some(format!("{} ({})", row.lock.name, objection(scenario, *row, setting)?))
+            }));
+            // A lock's setting may be meant for another of the selected locks. One of their environment holds for all.
+            let is_for_all = [MISTAKE.name, DATA.name].contains(&&*setting.name)
+                || rows.iter().any(|(row, _)| pooled_by(&setting.name, row.lock).is_some());
+            if refusals.len() == rows.len() || is_for_all && !refusals.is_empty() {
                 return Err(ReviewError::Invalid(format!(
-                    "--set {} does not apply to {}\nomit it, or select another lock",
+                    "--set {} does not apply to {}\nomit it, or change the rest of the design to match",
                     scenario.parameters.flag(&setting.name),
                     refusals.join(", ")
                 )));
             }
         }
-        rows.into_iter().map(|(row, _)| Design::new(scenario, row)).collect()
+        rows.into_iter().map(|(row, _)| Design::new_unless(objection, scenario, row)).collect()
     }
 
-    /// Creates a design with those overrides of `given` that apply to the row's lock.
+    /// Creates a design with those overrides of `given` that the runs of the row follow.
     pub(crate) fn new(given: &Scenario, row: Row) -> Result<Design, ReviewError> {
+        Design::new_unless(why_unsimulated, given, row)
+    }
+
+    fn new_unless(objection: Objection, given: &Scenario, row: Row) -> Result<Design, ReviewError> {
         let mut scenario = Design::defaults();
         // The name of the row's lock includes its deployment.
         for setting in overrides(given)
-            .filter(|setting| setting.name != DEPLOYMENT && refusal(given, row, setting).is_none())
+            .filter(|setting| setting.name != DEPLOYMENT && objection(given, row, setting).is_none())
         {
             scenario.set(&given.parameters.flag(&setting.name))?;
         }
@@ -77,8 +108,27 @@ impl Design {
             is_separate: false,
             max_outage_ns: None,
             accepts_server_loss: false,
+            has_implied_workload: false,
             file: None,
         })
+    }
+
+    /// Fails if the real servers reject the lease, in place of which the runs would use another.
+    pub(super) fn check_lease(&self) -> Result<(), String> {
+        let (lock, lease) = (self.row.lock, self.parameters().lease());
+        let mut limits_ns = [lease.low, lease.high].into_iter().filter_map(|asked_ns| {
+            Some(lock.granted_lease_ns(asked_ns)).filter(|granted_ns| *granted_ns != asked_ns)
+        });
+        let Some(limit_ns) = limits_ns.next().filter(|_| lock.profile().rejects_other_leases) else {
+            return Ok(());
+        };
+        let bound = if limit_ns > lease.low { "at least" } else { "at most" };
+        Err(format!(
+            "{}: the servers of {} refuse this lease, so no client could obtain the lock\nmake it {bound} {}",
+            self.parameters().flag("lease"),
+            lock.name,
+            written_duration(limit_ns)
+        ))
     }
 
     /// Names the system that holds the data, which limits the advice to what that system can do.
@@ -87,7 +137,7 @@ impl Design {
     /// Fails if the lock keeps the data elsewhere, if the storage cannot implement the design's fence, or if a library
     /// could be meant to keep its lock in that storage too.
     pub fn with_storage(self, storage: Storage) -> Result<Design, ReviewError> {
-        let Row { lock, fence, .. } = self.row;
+        let Row { lock, fence, workload } = self.row;
         let (name, title) = (lock.name, storage.title());
         // The owner of an API can add any check, although a review cannot advise that.
         let checks_tokens = storage == Storage::Http || storage.fences().contains(&FenceMode::ReadWrite);
@@ -107,6 +157,14 @@ impl Design {
             format!(
                 "{name} is modelled with its lock in {home}, but the data is in {title}\nif the lock is in {title} too, set \
                  deployment={deployment}; otherwise state that the storage is separate (--separate-storage)"
+            )
+        } else if storage == Storage::Http && is_call_unchecked(workload, fence) {
+            format!(
+                "fence {} cannot stop a call to {title}, which is made before or after the check\nuse fence \
+                 idempotency if the API takes a key, and otherwise no fence. If the API itself checks the writes to \
+                 a record, use workload {}",
+                fence_label(fence),
+                WORKLOADS[0].name
             )
         } else if fence.promise().has_bar() && !checks_tokens {
             let offered =
@@ -169,14 +227,35 @@ impl Design {
         workload: Option<&str>,
         settings: &[String],
     ) -> Result<Design, ReviewError> {
+        self.amended_for(None, fence, workload, settings)
+    }
+
+    /// Amends the design like [`Design::amended`], for data that the caller is about to put in `new_storage`.
+    #[doc(hidden)]
+    pub fn amended_for(
+        &self,
+        new_storage: Option<Storage>,
+        fence: Option<&str>,
+        workload: Option<&str>,
+        settings: &[String],
+    ) -> Result<Design, ReviewError> {
         let mut scenario = self.scenario.clone();
         settings.iter().try_for_each(|setting| scenario.set(setting))?;
-        let fence = fence.unwrap_or(fence_name(self.row.fence));
-        let filter = RowFilter::one(self.row.lock.name, fence, workload.unwrap_or(self.row.workload.name));
+        let has_implied_workload = self.has_implied_workload && workload.is_none();
+        let workload = match has_implied_workload {
+            true => default_workload(&scenario, &[self.row.lock], new_storage.or(self.storage)),
+            false => workload.or(Some(self.row.workload.name)),
+        };
+        let filter = RowFilter {
+            locks: vec![self.row.lock.name.to_owned()],
+            fences: vec![fence.unwrap_or(fence_name(self.row.fence)).to_owned()],
+            workloads: Vec::from_iter(workload.map(str::to_owned)),
+            ..RowFilter::default()
+        };
         let Design { row, scenario, .. } = Design::select(&scenario, &filter)?.remove(0);
-        let design = Design { row, scenario, ..self.clone() };
+        let design = Design { row, scenario, has_implied_workload, ..self.clone() };
         let design = if self.is_separate { design.with_separate_storage()? } else { design };
-        self.storage.into_iter().try_fold(design, Design::with_storage)
+        self.storage.filter(|_| new_storage.is_none()).into_iter().try_fold(design, Design::with_storage)
     }
 
     /// Returns the design with another lock and fence, without the settings that no longer apply.
@@ -195,11 +274,18 @@ impl Design {
         settings.try_fold(design, |design, setting| design.with(setting))
     }
 
-    /// Returns the changed design, or `None` if the change is invalid or already in effect.
+    /// Returns the changed design, or `None` if the change is invalid, has no effect or is already in effect. It lacks
+    /// the settings that the change leaves without effect, because a review would refuse those.
     pub(super) fn with(&self, change: &Change) -> Option<Design> {
-        let (scenario, row) = change.apply(&self.scenario, self.row)?;
-        let is_valid = overrides(&scenario).all(|setting| refusal(&scenario, row, setting).is_none());
-        is_valid.then(|| Design { row, scenario, ..self.clone() })
+        let (changed, row) = change.apply(&self.scenario, self.row)?;
+        let design = Design { row, scenario: Design::new(&changed, row).ok()?.scenario, ..self.clone() };
+        let suits_lock = |setting: &Parameter| {
+            refusal(&changed, row, setting).is_none() && pooled_by(&setting.name, row.lock).is_none()
+        };
+        let is_valid = overrides(&changed).all(suits_lock)
+            && change.parts().iter().filter_map(Change::sets).all(|name| design.sets(name))
+            && design.check_lease().is_ok();
+        is_valid.then_some(design)
     }
 
     pub(super) fn with_lease(&self, ns: i64) -> Result<Design, ReviewError> {
@@ -228,8 +314,8 @@ impl Design {
         let Row { lock, fence, workload } = self.row;
         let mut flags = vec![lock_flag(lock.name)];
         flags.extend((fence != FenceMode::Off).then(|| format!("--fence {}", fence_name(fence))));
-        let is_default = *workload == WORKLOADS[0]
-            && default_workload(&self.scenario, lock, fence_name(fence), self.storage).is_none();
+        let is_default =
+            *workload == WORKLOADS[0] && default_workload(&self.scenario, &[lock], self.storage).is_none();
         flags.extend((!is_default).then(|| format!("--workload {}", workload.name)));
         flags.extend(settings.iter().map(|setting| format!("--set {}", quoted(setting))));
         flags.join(" ")
@@ -282,19 +368,41 @@ impl Design {
     }
 }
 
-/// Returns the workload of a design whose flags name none, or `None` for the first one that suits the fence.
+/// Returns the workload that the settings, the locks or the storage of some designs imply, or `None` if they imply none.
+/// Designs are compared under one workload, so one scheduler among the locks decides it for all.
 pub fn default_workload(
     settings: &Scenario,
-    lock: &LockInfo,
-    fence: &str,
+    locks: &[&LockInfo],
     storage: Option<Storage>,
 ) -> Option<&'static str> {
     let scheduled = WORKLOADS.iter().find(|workload| workload.pace == Pace::AtEachTick)?;
-    let has_schedule =
-        lock.is_scheduler() || overrides(settings).any(|setting| is_of_schedule(&setting.name));
-    let suits_fence =
-        catalogue::fence(fence).is_some_and(|mode| [FenceMode::Off, FenceMode::Idempotency].contains(&mode));
-    if has_schedule && suits_fence { Some(scheduled.name) } else { storage?.default_workload() }
+    let has_schedule = locks.iter().any(|lock| lock.is_scheduler())
+        || overrides(settings).any(|setting| is_of_schedule(&setting.name));
+    if has_schedule { Some(scheduled.name) } else { storage?.default_workload() }
+}
+
+/// Fails if a filter gives a scheduled job a fence that needs a read. Another workload would suit the fence, but it
+/// would not have the job's failures.
+pub(super) fn check_fences(filter: &RowFilter) -> Result<(), String> {
+    let workloads = filter.workloads.iter().filter_map(|name| catalogue::workload(name));
+    for scheduled in workloads.filter(|workload| workload.pace == Pace::AtEachTick) {
+        let mut fences = filter.fences.iter().filter_map(|name| catalogue::fence(name));
+        if let Some(fence) = fences.find(|fence| !scheduled.can_have(*fence)) {
+            return Err(format!(
+                "fence {} cannot protect a scheduled job, because it accepts a second run that follows the first\n\
+                 use fence idempotency, with the period as the key, or no fence. If a second run does no harm, use \
+                 workload {} without a schedule",
+                fence_label(fence),
+                WORKLOADS[0].name
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Returns `true` if a job ends with a call to a service, and the fence is one that the service does not see.
+fn is_call_unchecked(workload: &WorkloadInfo, fence: FenceMode) -> bool {
+    workload.harm == Harm::DoubleDebits && fence != FenceMode::Off && !fence.promise().keys
 }
 
 fn is_of_schedule(parameter: &str) -> bool {

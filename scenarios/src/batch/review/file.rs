@@ -9,9 +9,9 @@ use fencepost_models::resources::fence;
 use toml::de::{DeTable, DeValue};
 
 use super::Design;
-use super::design::check_testable;
+use super::design::{check_fences, check_testable, default_workload};
 use crate::definition::client::library_named;
-use crate::definition::design::{overrides, refusal};
+use crate::definition::design::{overrides, why_unsimulated};
 use crate::definition::keys::{self, Absent, Key, Names, Value, key};
 use crate::definition::parameters::{Parameter, all_known, known};
 use crate::definition::scenario::Scenario;
@@ -156,27 +156,31 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Desig
     let (lock, (scenario, spans)) = lock.zip(settings).filter(|_| reader.problems.is_empty())?;
 
     let name = |piece: &Piece<'_>| piece.text.to_owned();
-    let default_workload =
-        storage.as_ref().and_then(|(storage, _)| storage.default_workload()).map(str::to_owned);
+    let has_implied_workload = workload.is_none();
+    let implied = default_workload(&scenario, &[lock], storage.as_ref().map(|(storage, _)| *storage));
     let filter = RowFilter {
         locks: vec![lock.name.to_owned()],
         fences: vec![fence.as_ref().map_or(fence_label(FenceMode::Off).to_owned(), name)],
-        workloads: Vec::from_iter(workload.as_ref().map(name).or(default_workload)),
+        workloads: Vec::from_iter(workload.as_ref().map(name).or(implied.map(str::to_owned))),
         ..RowFilter::default()
     };
     let at_fence = fence.or(workload).map_or(0..0, |piece| piece.at);
+    or_report(reader, at_fence.clone(), check_fences(&filter))?;
     let (row, _) = or_report(reader, at_fence, Selection::of(&scenario, &filter))?.rows[0];
     let span_of = |name: &str| spans.iter().find(|(set, _)| *set == name).map_or(0..0, |(_, at)| at.clone());
     for setting in overrides(&scenario) {
-        if let Some(why) = refusal(&scenario, row, setting) {
+        if let Some(why) = why_unsimulated(&scenario, row, setting) {
             let message = format!("`{}` does not apply to {}", setting.name, lock.name);
-            reader.report(Problem::new(span_of(&setting.name), message).label(why).help("remove it"));
+            let help = "remove it, or change the rest of the design to match";
+            reader.report(Problem::new(span_of(&setting.name), message).label(why).help(help));
         }
     }
     if let Err((name, why)) = check_testable(&scenario.parameters) {
         reader.report(Problem::new(span_of(name), why));
     }
-    let design = Design { max_outage_ns, ..or_report(reader, 0..0, Design::new(&scenario, row))? };
+    let design = or_report(reader, 0..0, Design::new(&scenario, row))?;
+    or_report(reader, span_of("lease"), design.check_lease())?;
+    let design = Design { max_outage_ns, has_implied_workload, ..design };
     let design = match accepted {
         Some(at) => or_report(reader, at, design.accepting_server_loss())?,
         None => design,

@@ -9,7 +9,6 @@ use crate::execution::exit::Exit;
 use crate::execution::runner::Options;
 use crate::file::change::Change;
 use crate::verdict::Remedy;
-use crate::verdict::proof::Proof;
 
 /// The search for changes ends after this many rejected candidates, or once this many of them have taken a hunt.
 const CANDIDATES_MAX: usize = 12;
@@ -29,13 +28,8 @@ pub struct Candidate {
 }
 
 impl Candidate {
-    fn is_accepted(&self, original: &Assessment) -> bool {
-        let changed = &self.assessment;
-        // A change that only makes a failure too rare for the runs is no fix for it.
-        let only_hides_failure = changed.proof() == Proof::Possible && original.proof() != Proof::Possible;
-        !changed.needs_fix()
-            && changed.evidence().searched.hunt == Some(Exit::AsExpected)
-            && !only_hides_failure
+    fn is_accepted(&self) -> bool {
+        !self.assessment.needs_fix() && self.assessment.evidence().searched.hunt == Some(Exit::AsExpected)
     }
 }
 
@@ -59,7 +53,7 @@ impl Review {
                 queue.retain(|changes| *changes != candidate.changes);
                 continue;
             }
-            if candidate.is_accepted(&self.original) {
+            if candidate.is_accepted() {
                 self.fix = Some(candidate);
                 break;
             }
@@ -75,7 +69,7 @@ impl Review {
             let Some(design) = self.original.design.replaced(&changes) else { continue };
             progress(&design);
             match self.test(changes, &design, options)? {
-                candidate if !candidate.is_accepted(&self.original) => self.rejected.push(candidate),
+                candidate if !candidate.is_accepted() => self.rejected.push(candidate),
                 candidate if self.fix.is_none() => self.fix = Some(candidate),
                 candidate => self.alternatives.push(candidate),
             }
@@ -107,6 +101,7 @@ impl Review {
             }
             if !assessment.needs_fix() {
                 assessment.run_hunt(options)?;
+                assessment.is_searched = true;
             }
         }
         Ok(Candidate { changes, assessment })

@@ -58,6 +58,16 @@ fn an_unaligned_schedule_fails_without_a_fault_and_its_fixes_hold_at_every_phase
 }
 
 #[test]
+fn a_changed_design_lacks_the_settings_that_a_review_would_refuse() {
+    let timed =
+        design("mysql-replicated-lease", "off", "mysql_semi_sync=after-sync mysql_semi_sync_timeout=1s");
+    let set = |name, value: &str| crate::file::change::Change::Set(name, value.to_owned());
+    let strict = timed.with(&set("mysql_semi_sync", "strict")).unwrap();
+    assert_eq!(Design::parse("fixed.toml", &strict.text()).unwrap().settings(), ["mysql_semi_sync=strict"]);
+    assert!(strict.with(&set("mysql_semi_sync_timeout", "2s")).is_none());
+}
+
+#[test]
 fn the_pause_outlasts_a_lock_delay() {
     let design = design("consul", "read-write", "consul_lock_delay=60s");
     assert_eq!(headline(&design, Test::Pause).outcome, Outcome::Overlapped);

@@ -7,7 +7,7 @@ use super::lease::LeaseVariant;
 use super::variants::{Algorithm, algorithm, has_pooler};
 use crate::base::policy::{OwnerScope, RequestPolicy};
 use crate::client::lock::{DataPlacement, LockInfo};
-use crate::client::profile::{Deployment, Lifetime, Profile};
+use crate::client::profile::{Deployment, Lifetime, Profile, ProofTerms};
 use crate::systems::postgres::link::SILENCE_MAX;
 use crate::systems::postgres::{IDLE, KEEPALIVE, POOLER_KEEPALIVE, replicated};
 
@@ -50,8 +50,28 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         idle_setting: Some(&IDLE),
         keepalive_setting: Some(if has_pooler(lock) { POOLER_KEEPALIVE.name } else { KEEPALIVE.name }),
         waiter_timeout: SILENCE_MAX,
+        proof_terms: ProofTerms {
+            // A cancelled commit succeeds with only a warning (the note in Patroni's `replication_modes.rst`).
+            durability: match has_async_replicas {
+                true => &["no commit to be cancelled (as on a query timeout) while it waits for the standby"],
+                false => &[],
+            },
+            // A higher level takes its snapshot before the statement waits for the lock.
+            ..sql_terms(lifetime, "at READ COMMITTED")
+        },
         ..Profile::durable(lifetime)
     }
+}
+
+/// Returns the terms of a proof about a lock in a SQL database. `fresh_read` is for a lock of a session.
+pub(crate) fn sql_terms(lifetime: Lifetime, fresh_read: &'static str) -> ProofTerms {
+    if lifetime.is_database_session() {
+        let guard = Some("on the lock's own connection");
+        return ProofTerms { guard, fresh_read: Some(fresh_read), ..ProofTerms::NONE };
+    }
+    // Without the row lock, the lease can pass on between the check and the commit.
+    let guard = Some("by an owner check that locks the lease row FOR SHARE until the commit");
+    ProofTerms { guard, ..ProofTerms::with_token("a counter in the lock's row, which each acquire raises") }
 }
 
 fn corrected(lock: &LockInfo) -> Option<&'static str> {

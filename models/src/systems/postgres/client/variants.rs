@@ -76,7 +76,7 @@ const VARIANTS: &[(LockInfo, Algorithm)] = &[
     lease("postgres-lease", "lease row with an owner and an expiry time", LeaseVariant::Careful, Elsewhere),
     lease(
         "postgres-lease-here",
-        "lease row and data in one database; each write checks the owner",
+        "lease row beside the data; each write checks the owner FOR SHARE",
         LeaseVariant::Careful,
         WithLock,
     ),

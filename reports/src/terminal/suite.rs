@@ -92,7 +92,8 @@ pub(crate) fn problems(verdict: &Verdict, program: &Program) -> Vec<(String, Opt
     let replay = |row: Row, example: Option<Example>| {
         example.map(|example| command_line::replay(program, &verdict.scenario, row, example))
     };
-    let not_judged = verdict.why_not_judged().into_iter().map(|why| (format!("not judged: {why}"), None));
+    let not_judged = verdict.why_not_judged().filter(|_| !verdict.has_missed_limit());
+    let not_judged = not_judged.into_iter().map(|why| (format!("not judged: {why}"), None));
     let failures = verdict.failures.iter().map(|failure| {
         let seed = failure.seed_clause();
         let message = format!(

@@ -112,7 +112,7 @@ pub struct Verdict {
     pub scenario: Scenario,
     /// Its results.
     pub results: Results,
-    /// The reason why the expectations are undecided, if too few seeds were run and none has failed already.
+    /// The reason why the expectations are undecided, if too few seeds were run. Some may have failed already.
     pub not_judged: Option<String>,
     /// The expectations that failed.
     pub failures: Vec<Failure>,
@@ -186,7 +186,9 @@ impl Outcome {
             Err(Trouble::Interrupted) => Status::Unfinished,
             Err(_) => Status::Error,
             Ok(Verdict { exit: Exit::OurFault, .. }) => Status::Error,
-            Ok(verdict) if verdict.why_not_judged().is_some() => Status::NotJudged,
+            Ok(verdict) if verdict.why_not_judged().is_some() && !verdict.has_missed_limit() => {
+                Status::NotJudged
+            }
             Ok(Verdict { exit: Exit::AsExpected, .. }) => Status::Passed,
             Ok(Verdict { exit: Exit::Inconclusive, .. }) => Status::Inconclusive,
             Ok(_) => Status::Failed,
@@ -244,6 +246,12 @@ impl Verdict {
         let expects_nothing = self.scenario.expectations.is_empty();
         let nothing = || "nothing is expected: there is no [[expect]] in the file".to_owned();
         self.not_judged.clone().or_else(|| expects_nothing.then(nothing))
+    }
+
+    /// Returns `true` if the runs have missed an expectation, although they were too few to meet the others.
+    #[doc(hidden)]
+    pub fn has_missed_limit(&self) -> bool {
+        self.not_judged.is_some() && !self.failures.is_empty()
     }
 
     /// Returns `true` if no expectation selects the row.
@@ -332,7 +340,7 @@ pub fn run(
     let selection = selection(&scenario, seeds);
     let mut results = run_scenario(&scenario, &selection, options, progress)?;
     let failures = missed_expectations(&scenario, &mut results, options, progress)?;
-    let not_judged = not_judged(&scenario, &selection).filter(|_| failures.is_empty());
+    let not_judged = not_judged(&scenario, &selection);
     let deterministic = check_determinism(&scenario, &selection, options, progress)?;
     let of_repetition = match deterministic {
         None => Exit::Interrupted,

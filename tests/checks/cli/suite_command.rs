@@ -112,6 +112,17 @@ fn too_few_seeds_are_not_judged_and_do_not_pass() {
     refused(&["suite", "--seeds", "0"], &["expected a seed count"]);
 }
 
+#[test]
+fn too_few_seeds_fail_the_rows_that_exceed_a_limit_and_pass_no_other() {
+    let dir = scratch("suite-exceeded");
+    fs::write(dir.join("wrong.toml"), scenario(WRONG) + "[[expect]]\nphantom_debits = 0\n").unwrap();
+    let arguments = [text(&dir), "--seeds", "3"];
+    assert_eq!(counts(&json(&arguments)), [0, 1, 0, 1, 0]);
+    let all = junit(&arguments);
+    let skipped = cases(&all).iter().filter(|case| is_skipped(case, "not judged")).count();
+    assert_eq!((cases(&all).len(), skipped), (4, 3));
+}
+
 /// Parses the suite's JUnit output and checks its totals against its test cases.
 #[track_caller]
 fn junit(arguments: &[&str]) -> Report {

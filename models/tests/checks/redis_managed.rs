@@ -80,3 +80,24 @@ fn full_memory_evicts_a_lock_but_not_its_counter_and_only_by_the_managed_default
     };
     assert_eq!([MANAGED, DURABLE, "redis"].map(evictions), [2, 0, 0]);
 }
+
+#[test]
+fn a_lock_that_needs_every_replica_returns_once_a_dead_node_is_replaced() {
+    for (replicas, victim) in [(1, "redis-1"), (1, "redis-2"), (2, "redis-1"), (2, "redis-3")] {
+        let settings = [
+            ("redis_replicas", replicas),
+            ("redis_min_replicas", replicas),
+            ("managed_replacement", 60 * SECOND),
+        ];
+        let faults = vec![fault(FaultKind::PowerOff, victim, 2_500, None)];
+        let config = config(MANAGED, 0, Duration::from_secs(40), &settings);
+        let give_up_after = Duration::from_secs(200);
+        let run = Told::by(&RunConfig { clients: 2, jobs: 1, faults, give_up_after, ..config });
+        // The new node is found within two health checks, and a full synchronization takes up to 8 s.
+        let granted_ms = run.grants().last().unwrap().0;
+        assert!((62_500.0..76_000.0).contains(&granted_ms), "{victim} of {replicas}: {granted_ms}");
+        // A promotion alone does not end the outage.
+        let available_ms = run.blocks().last().unwrap().0;
+        assert!((62_500.0..=granted_ms).contains(&available_ms), "{victim} of {replicas}: {available_ms}");
+    }
+}

@@ -11,8 +11,8 @@
 //! A replaced primary is assumed to go offline. Expiry in `redis-durable` follows the primary's wall clock, so a lock
 //! that has already expired on the clock of a new primary is reported as lost in the failover.
 //!
-//! Not modelled: drivers that watch DNS or reconnect after `READONLY`, the replacement of dead nodes, reader
-//! endpoints, Redisson's replicated mode, serverless caches, asynchronous durability and MemoryDB's cluster protocol.
+//! Not modelled: drivers that watch DNS or reconnect after `READONLY`, reader endpoints, Redisson's replicated mode,
+//! serverless caches, asynchronous durability and MemoryDB's cluster protocol.
 
 pub(super) mod control;
 
@@ -32,10 +32,11 @@ use super::persistence::log::{LATENCY, Log};
 use super::primary::PrimaryLocator;
 use super::profile::LEASE;
 use super::records::Records;
-use super::replication::{self, Member, REPLICA, Standing};
+use super::replication::{self, MIN_REPLICAS, Member, NEEDS_A_REPLICA, REPLICA, Standing};
 use super::server::{Gate, Server};
 use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
 use crate::base::setting::{Setting, Settings, settings};
+use crate::base::signal::Signal;
 use crate::client::lock::{Family, LockInfo};
 use crate::client::profile::{Deployment, Profile};
 use crate::harness::advice::{ANY, Advice};
@@ -43,7 +44,7 @@ use crate::harness::config::RunConfig;
 use crate::harness::requests;
 use crate::harness::run::run_with;
 use crate::recording::authority::Authority;
-use control::{DETECTION, DNS_DELAY, PROMOTION};
+use control::{DETECTION, DNS_DELAY, PROMOTION, REPLACEMENT};
 
 const OLD_PRIMARY: Setting = Setting::choice(
     "managed_old_primary",
@@ -64,6 +65,7 @@ pub(super) const CLOSE_ON_REPLICA_WRITE: Setting = Setting::choice(
 
 pub(super) const ADVICE: &[Advice] = &[
     Advice::on(&DNS_DELAY).apply(&[(ANY, "have the clients cache DNS records for at most {}")]),
+    Advice::on(&REPLACEMENT).needs(&MIN_REPLICAS, NEEDS_A_REPLICA),
     Advice::on(&CLOSE_ON_REPLICA_WRITE).apply(&[(
         "yes",
         "turn on close-on-replica-write, unless your driver leaves a demoted primary by itself, which the model omits",
@@ -74,7 +76,7 @@ const MANAGED: Family = Family {
     name: "redis-managed",
     aims: &FAULT_TARGETS,
     settings: settings![
-        &[DETECTION, PROMOTION, DNS_DELAY, OLD_PRIMARY, CLOSE_ON_REPLICA_WRITE, REPLICAS],
+        &[DETECTION, PROMOTION, DNS_DELAY, REPLACEMENT, OLD_PRIMARY, CLOSE_ON_REPLICA_WRITE, REPLICAS],
         super::replication::SETTINGS,
         super::memory::SETTINGS,
         requests::SETTINGS
@@ -177,6 +179,9 @@ struct Platform {
     /// Whether the primary is in a reboot that the customer requested, which causes no failover if it ends in time.
     is_rebooting: Cell<bool>,
     log: Option<Rc<Log>>,
+    /// Whether the node that replaces a failed one has been launched.
+    has_replacement: Cell<bool>,
+    launch: Signal,
 }
 
 impl Platform {
@@ -244,6 +249,8 @@ impl Topology for Managed {
             fences: settings.choice(&OLD_PRIMARY) == "offline",
             is_rebooting: Cell::new(false),
             log: (*config.lock.family == DURABLE).then(|| Rc::new(Log::new(settings))),
+            has_replacement: Cell::new(false),
+            launch: Signal::default(),
         });
         let mut servers = Vec::new();
         for number in 1..=1 + settings.count(&REPLICAS) {
@@ -256,9 +263,18 @@ impl Topology for Managed {
             servers.push(server);
             replication::configure(world, server, servers[0]);
         }
+        let replacement = (settings.count(&MIN_REPLICAS) > 0).then(|| settings.duration(&REPLACEMENT));
+        if replacement.is_some() {
+            let (platform, settings) = (platform.clone(), settings.clone());
+            let start =
+                move |node, records| serve_once_launched(node, records, platform.clone(), settings.clone());
+            let server = group::add_server(world, "replacement", recorders, authority, config, start);
+            servers.push(server);
+            replication::configure(world, server, servers[0]);
+        }
         platform.primary.set(servers[0]);
         platform.dns.set(servers[0]);
-        control::add(world, &platform, servers, settings);
+        control::add(world, &platform, servers, replacement, settings);
         Managed(platform)
     }
 
@@ -278,6 +294,14 @@ impl Topology for Managed {
             _ => {}
         }
     }
+}
+
+/// Runs the node that replaces a failed one. It has an address of its own, so it resets no connection to that one.
+async fn serve_once_launched(node: Node, records: Rc<Records>, platform: Rc<Platform>, settings: Settings) {
+    if !platform.has_replacement.get() {
+        platform.launch.next().await;
+    }
+    serve(node, records, platform, settings, false).await;
 }
 
 async fn serve(node: Node, records: Rc<Records>, platform: Rc<Platform>, settings: Settings, is_first: bool) {

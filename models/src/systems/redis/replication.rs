@@ -51,7 +51,7 @@ pub(super) const REPLICA_LAG: Setting = Setting::duration(
     "maximum age of a healthy replica's last acknowledgement, in whole seconds (min-replicas-max-lag)",
 );
 
-const NEEDS_A_REPLICA: &[&str] = &["1", "2"];
+pub(super) const NEEDS_A_REPLICA: &[&str] = &["1", "2"];
 
 pub(super) const SETTINGS: &[Setting] = &[MIN_REPLICAS, REPLICA_LAG];
 
@@ -159,12 +159,12 @@ impl Member {
             config,
             run_id,
             lineage: RefCell::new(Lineage::at(history, 0)),
-            followers: Followers::default(),
+            followers: Followers::new(node.bind(REPLICATION)),
             following: RefCell::default(),
         });
         let replication: Weak<dyn Replication> = Rc::downgrade(&member) as _;
         server.replication.replace(Some(replication));
-        node.spawn(member.clone().serve_followers(node.bind(REPLICATION)));
+        node.spawn(member.clone().serve_followers());
         node.spawn(member.clone().count_replicas());
         member
     }
@@ -223,11 +223,15 @@ impl Member {
             following.stop();
         }
         self.lineage.borrow_mut().branch(self.node.draw(FIRST_HISTORY + 1..=u64::MAX - 1));
+        self.disconnect_followers();
         self.server.is_read_only.set(false);
         self.server.schedule_cron();
         self.node.leave_role(REPLICA.name);
         self.node.enter_role(PRIMARY.name);
         (self.observer)(Standing::Primary);
+        if self.server.lacks_replicas.get() {
+            (self.observer)(Standing::RefusesWrites);
+        }
     }
 
     fn become_replica(self: &Rc<Self>, primary: NodeId) {
@@ -235,7 +239,6 @@ impl Member {
             following.stop();
         }
         self.server.is_read_only.set(true);
-        self.followers.dismiss_all();
         self.server.waiters.dismiss_all();
         self.node.leave_role(PRIMARY.name);
         self.node.enter_role(REPLICA.name);

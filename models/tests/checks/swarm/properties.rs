@@ -366,6 +366,14 @@ impl Run<'_> {
             {
                 true
             }
+            // A managed service replaces one silent node.
+            "redis-" | "replacement"
+                if impaired.len() == 1
+                    && (impaired[node] || series == "replacement")
+                    && self.output.header.nodes.iter().any(|node| node == "replacement") =>
+            {
+                false
+            }
             "redis-" if self.case.settings.get("redis_min_replicas") == Some(&2) => true,
             // The shard to which the lock moves has one replica, so it confirms no grant without both servers.
             _ if matches!(node, "shard-1" | "shard-replica-1")

@@ -3,6 +3,7 @@
 use fencepost_checker::analysis::Line;
 use fencepost_checker::finding::{Blame, ServiceFault};
 use fencepost_checker::history::{EndCause, Event, F, FenceMode};
+use fencepost_checker::linearizability::{self, Verdict};
 use fencepost_checker::{Analysis, analyse};
 use fencepost_models::harness::run::run;
 use fencepost_sim::RunEnd;
@@ -168,4 +169,15 @@ fn a_renewal_extends_an_abandoned_attempt_only_if_the_primary_is_replaced() {
     assert_eq!(analysis(&case).findings[0].blame, Blame::Service(ServiceFault::EarlyEnd(EndCause::Expired)));
     case.settings.insert("sentinel_down_after".to_owned(), 60_000_000_000);
     assert_eq!(analysis(&case).contract.tenure, Line::Kept);
+}
+
+#[test]
+fn a_token_arrives_out_of_order_only_if_its_library_overstates_the_lease() {
+    let verdict = |case: &Case| {
+        let output = run(&case.config());
+        linearizability::check(&output.header, &output.entries).lock
+    };
+    let case = stored("a-short-lease-ends-before-its-response");
+    assert_eq!((verdict(&case), analysis(&case).findings), (Verdict::Illegal, vec![]));
+    assert_eq!(verdict(&with_lock(&case, "postgres-lease")), Verdict::Ok);
 }

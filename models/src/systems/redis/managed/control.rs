@@ -4,8 +4,9 @@
 //! 2. Promote the replica with the least lag.
 //! 3. Point the endpoint's DNS name at it.
 //! 4. Make every other node its replica.
+//! 5. Launch a new replica in place of a node that stays down.
 //!
-//! Deviation: a node that stays down is not replaced by a new one.
+//! Deviation: only one node is replaced, and only under `min-replicas-to-write`, where the lock can wait for it.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -39,6 +40,12 @@ pub(in crate::systems::redis) const DNS_DELAY: Setting = Setting::duration(
     "time after a promotion in which clients still resolve the endpoint to the old primary",
 )
 .with_detail("Assumption. It includes the client's DNS cache, for which the vendor advises 5 to 10 s.");
+pub(super) const REPLACEMENT: Setting = Setting::duration(
+    "managed_replacement",
+    Duration::from_secs(300),
+    "time for which a managed Redis node is down before a new replica starts in its place",
+)
+.with_detail("Assumption: the vendor gives no time. It takes effect only with redis_min_replicas.");
 
 /// The interval and the timeout of health checks, which is also an assumption.
 const CHECK: Duration = Duration::from_secs(1);
@@ -46,11 +53,20 @@ const CHECK: Duration = Duration::from_secs(1);
 /// The time after which a reboot counts as a failure. It is an assumption, but no service waits for ever.
 const REBOOT_MAX: Duration = Duration::from_secs(120);
 
-pub(super) fn add(world: &mut World, platform: &Rc<Platform>, servers: Vec<NodeId>, settings: &Settings) {
+/// Adds the control plane. If `replacement` is set, the last of `servers` is launched once another has been down that long.
+pub(super) fn add(
+    world: &mut World,
+    platform: &Rc<Platform>,
+    servers: Vec<NodeId>,
+    replacement: Option<Duration>,
+    settings: &Settings,
+) {
     let (platform, timers) =
         (platform.clone(), [DETECTION, PROMOTION, DNS_DELAY].map(|setting| settings.duration(&setting)));
     Lull::of_world(&world.probe()).stop_heartbeats_after(timers.iter().sum::<Duration>() + 15 * CHECK);
-    world.add_node("controller", move |node| supervise(node, platform.clone(), servers.clone(), timers));
+    world.add_node("controller", move |node| {
+        supervise(node, platform.clone(), servers.clone(), timers, replacement)
+    });
 }
 
 async fn supervise(
@@ -58,6 +74,7 @@ async fn supervise(
     platform: Rc<Platform>,
     servers: Vec<NodeId>,
     [detection, promotion, dns_delay]: [Duration; 3],
+    replacement: Option<Duration>,
 ) {
     node.enter_role(EVERYBODY.name);
     node.expose(&platform, |platform, state: &mut ServerState| {
@@ -70,6 +87,7 @@ async fn supervise(
     let lull = Lull::of(&node);
     let (mut seen_ns, mut published) = (lull.monotonic_ns(&node), platform.dns.get());
     let mut responded_ns = node.monotonic_ns();
+    let mut short_since_ns = None;
     loop {
         let primary = platform.primary.get();
         let infos = join_all(
@@ -93,6 +111,18 @@ async fn supervise(
                 platform.publish(primary);
             });
         }
+        // The replacement is the last server, and is silent until it is launched.
+        let is_short = !platform.has_replacement.get() && infos.iter().rev().skip(1).any(Option::is_none);
+        short_since_ns = is_short.then(|| short_since_ns.unwrap_or(node.monotonic_ns()));
+        let until_launch = replacement.zip(short_since_ns).map(|(delay, since_ns)| {
+            delay.saturating_sub(Duration::from_nanos(node.monotonic_ns() - since_ns))
+        });
+        if until_launch.is_some_and(|delay| delay.is_zero()) {
+            platform.has_replacement.set(true);
+            platform.launch.notify_all();
+            lull.end();
+            lull.await_detection();
+        }
         let is_overdue = !is_up && Duration::from_nanos(lull.monotonic_ns(&node) - seen_ns) >= detection;
         let replicas = responses().filter(|(_, info)| info.follows.is_some());
         match replicas.rev().max_by_key(|(_, info)| info.offset).filter(|_| is_overdue && !is_rebooting) {
@@ -101,7 +131,7 @@ async fn supervise(
                 node.idle(promotion).await;
                 seen_ns = lull.monotonic_ns(&node);
             }
-            None => lull.idle(&node, CHECK).await,
+            None => lull.idle_at_most(&node, CHECK, || until_launch).await,
         }
     }
 }

@@ -23,8 +23,9 @@ const NOTICE: Duration = Duration::from_millis(8);
 /// `replicationCron`.
 const CRON: Duration = Duration::from_secs(1);
 /// A primary's replicas.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Followers {
+    inbox: Inbox<ToPrimary, ToReplica>,
     all: RefCell<Vec<Follower>>,
 }
 
@@ -52,9 +53,9 @@ enum Stage {
 
 impl Member {
     /// Handles messages from replicas.
-    pub(super) async fn serve_followers(self: Rc<Self>, inbox: Inbox<ToPrimary, ToReplica>) {
+    pub(super) async fn serve_followers(self: Rc<Self>) {
         loop {
-            let (peer, incoming) = inbox.recv().await;
+            let (peer, incoming) = self.followers.inbox.recv().await;
             match incoming {
                 Incoming::Message(ToPrimary::Psync { id, offset }) => self.on_psync(peer, id, offset),
                 Incoming::Message(ToPrimary::Ack { offset, synced }) => {
@@ -71,6 +72,15 @@ impl Member {
         self.node.idle(NOTICE).await;
         self.followers.all.borrow_mut().retain(|follower| follower.peer.connection() != connection);
         self.count_good_replicas();
+    }
+
+    /// `disconnectSlaves`: makes the replicas synchronize again, because this server's replication ID has changed. A
+    /// demotion alone keeps them.
+    pub(super) fn disconnect_followers(&self) {
+        self.followers.inbox.disconnect_all();
+        if !self.followers.all.take().is_empty() {
+            self.count_good_replicas();
+        }
     }
 
     /// Waits for the next `replicationCron`, letting commands that have already arrived run first.
@@ -188,13 +198,12 @@ impl Replication for Member {
 }
 
 impl Followers {
+    pub(super) fn new(inbox: Inbox<ToPrimary, ToReplica>) -> Self {
+        Followers { inbox, all: RefCell::default() }
+    }
+
     fn change<R>(&self, peer: &Peer<ToReplica>, change: impl FnOnce(&mut Follower) -> R) -> Option<R> {
         let mut all = self.all.borrow_mut();
         all.iter_mut().find(|follower| follower.peer.connection() == peer.connection()).map(change)
-    }
-
-    /// Drops all replicas when the server is demoted.
-    pub(super) fn dismiss_all(&self) {
-        self.all.borrow_mut().clear();
     }
 }

@@ -93,11 +93,13 @@ impl Member {
                 ToReplica::Continue { id } => {
                     if id != self.position().0 {
                         self.lineage.borrow_mut().branch(id);
+                        self.disconnect_followers();
                     }
                     self.set_link_up(true);
                 }
                 ToReplica::Copy { id, offset, keys } => {
                     self.lineage.replace(Lineage::at(id, offset));
+                    self.disconnect_followers();
                     self.server.take_over(keys);
                     self.set_link_up(true);
                 }

@@ -64,7 +64,6 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets, rewrite: fn
         compared,
         excluded,
         masked,
-        overwritten,
         notes,
         contacts,
         refused_writes,
@@ -82,7 +81,7 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets, rewrite: fn
     secrets.keep_readable([compared.as_slice(), excluded].concat());
     let (mut texts, mut all_differences) = (job_texts(job), Vec::new());
     let mut all_events = Vec::from_iter(trace);
-    texts.extend([compared, excluded, masked, overwritten, notes, refused_writes].into_iter().flatten());
+    texts.extend([compared, excluded, masked, notes, refused_writes].into_iter().flatten());
     for Fix { change, sql, locations, consequence, evidence, status: _ } in fixes {
         texts.extend(locations.iter_mut().flat_map(location_texts));
         texts.extend([change, consequence, evidence].into_iter().chain(sql));
@@ -116,6 +115,7 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets, rewrite: fn
             mistake,
             schedule: _,
             harm: _,
+            defect: _,
             is_certain: _,
             skips_time: _,
         }) = finding

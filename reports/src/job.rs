@@ -121,7 +121,7 @@ impl JobCard<'_> {
         for result in &audit.results {
             let (outcome, summary) = (self.outcome(result), wording::summary(result));
             let status = match (audit.exit_of(result), &result.finding) {
-                (Exit::Safety, Some(finding)) => {
+                (exit @ (Exit::Safety | Exit::Liveness), Some(finding)) => {
                     let blocks = [
                         self.explanation(finding, FILE_WIDTH),
                         fixes::blocks(audit, false),
@@ -130,7 +130,8 @@ impl JobCard<'_> {
                     ];
                     let details = render::terminal::render(&blocks.concat(), FILE_WIDTH, false);
                     let line = locations(finding).next().map(|first| (first.file.clone(), first.line));
-                    TestStatus::Failed(Problem { line, ..Problem::new("safety", summary, Some(details)) })
+                    let kind = if exit == Exit::Safety { "safety" } else { "liveness" };
+                    TestStatus::Failed(Problem { line, ..Problem::new(kind, summary, Some(details)) })
                 }
                 (Exit::Inconclusive, _) => TestStatus::error("inconclusive", &summary),
                 _ if outcome == CheckOutcome::Passed => TestStatus::PASSED,
@@ -168,10 +169,17 @@ impl JobCard<'_> {
         format!("Audit of {}", self.subject())
     }
 
+    /// Returns `true` if a result does not affect the exit code, and would not without any `--allow` of a condition.
+    fn is_caution(&self, result: &ConditionResult) -> bool {
+        result.condition.is_caution()
+            && !self.audit.job.required.contains(&result.condition)
+            && self.audit.exit_of(result) == Exit::AsExpected
+    }
+
     fn outcome(&self, result: &ConditionResult) -> CheckOutcome {
         match result.status {
             Status::Passed => CheckOutcome::Passed,
-            Status::Failed if self.audit.exit_of(result) == Exit::Safety => CheckOutcome::Defect,
+            Status::Failed if self.audit.exit_of(result) != Exit::AsExpected => CheckOutcome::Defect,
             Status::Failed if result.condition.is_caution() => CheckOutcome::Caution,
             Status::Failed => CheckOutcome::Allowed,
             Status::NotTested => CheckOutcome::NotTested,

@@ -33,8 +33,8 @@ pub mod comparison {
 pub mod job {
     pub use crate::definition::address::AddressPattern;
     pub use crate::definition::job::{
-        CannedResponse, Condition, Job, Preparation, Schedule, Setting, Switches, Trigger, fill_placeholders,
-        sql_verb,
+        Allowance, CannedResponse, Condition, Job, Preparation, Schedule, Setting, Switches, Trigger,
+        fill_placeholders, sql_verb,
     };
     pub use crate::file::job::arguments;
     pub use crate::verdict::contact::{Access, Actor, Contact};

@@ -445,6 +445,19 @@ def traced_call() -> None:
         keys().set("sent", "yes")
 
 
+def crossed_locks() -> None:
+    """Takes the locks that its arguments name, each on a connection of its own, or `key` in Redis."""
+    for name in sys.argv[2:]:
+        if name == "key":
+            while not keys().set("lock", OWNER, nx=True, ex=600):
+                time.sleep(0.05)
+        else:
+            sql("SELECT GET_LOCK(%s, -1)" if IS_MYSQL else "SELECT pg_advisory_lock(%s)", name, on=name)
+    sql("UPDATE accounts SET balance = balance - 10 WHERE id = 1")
+    if "key" in sys.argv:
+        keys().delete("lock")
+
+
 def long_loop() -> None:
     for _ in range(150):
         sql("UPDATE accounts SET balance = balance - 2 WHERE id = 1")

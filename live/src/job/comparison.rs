@@ -30,9 +30,9 @@
 //!    orders.
 //! 4. `verdict` compares the trial with each. It uses `difference` to state the differences, `rules` and
 //!    `arithmetic` to recognise harmless ones, and `work_split` to tell shared work from repeated work.
-//! 5. `links` and `overwrite` find damage that the masks would hide.
+//! 5. `links` and `overwrite` find damage that the masks would hide, and `leftovers` any outside the servers.
 //!
-//! The search also uses `crash`, `expiry`, `footprint` and `time_limit` to plan and assess its trials.
+//! The search also uses `crash`, `expiry`, `footprint`, `stale_read` and `time_limit` to plan and assess its trials.
 
 pub(crate) mod arithmetic;
 pub(crate) mod crash;
@@ -40,6 +40,7 @@ pub(crate) mod difference;
 pub(crate) mod expiry;
 pub(crate) mod footprint;
 pub(crate) mod hold;
+pub(crate) mod leftovers;
 pub(crate) mod links;
 pub(crate) mod noise;
 pub(crate) mod normaliser;
@@ -48,6 +49,7 @@ pub(crate) mod participation;
 pub(crate) mod profile;
 pub(crate) mod rules;
 pub(crate) mod selection;
+pub(crate) mod stale_read;
 pub(crate) mod time_limit;
 pub(crate) mod trace;
 pub(crate) mod verdict;

@@ -31,6 +31,7 @@
 pub(crate) mod access;
 pub(crate) mod coverage;
 pub(crate) mod cycle;
+pub(crate) mod latent;
 pub(crate) mod mistake;
 pub(crate) mod source;
 pub(crate) mod staleness;
@@ -42,7 +43,7 @@ pub(crate) mod wording;
 use std::collections::BTreeSet;
 
 use fencepost_scenarios::internal::job::{
-    Anomaly, Cycle, Difference, Finding, Harm, Mistake, Schedule, Setting,
+    Allowance, Anomaly, Cycle, Difference, Finding, Harm, Mistake, Schedule, Setting,
 };
 
 use self::cycle::description::Highlights;
@@ -56,11 +57,13 @@ use super::comparison::crash::Crash;
 use super::comparison::hold::Hold;
 use super::comparison::participation::{write_attempts, writes};
 use super::comparison::profile::Profile;
+use super::comparison::selection::{exact_place, exact_place_of};
 use super::comparison::verdict::{Ambiguity, TrialVerdict};
 use super::record::exchange::{Exchange, transaction_start};
 use super::record::state::{Place, Row};
 use super::record::{A, B, Fault, Participant, Record, Trial};
 use super::runner::Experiment;
+use crate::wire::Answer;
 
 /// The most requests with the text of the responsible read whose lines are sought.
 const SENDERS_MAX: usize = 4;
@@ -85,13 +88,33 @@ pub(crate) fn outcome_of(
     let finding = |differences: Vec<Difference>| {
         finding_of(record, profile, experiment, &differences, &Evidence::default())
     };
+    // Without a cause, the lock may have a lease that the audit has not found.
+    let stuck = |cause: Option<String>, differences| Finding {
+        harm: Harm::Stuck,
+        defect: cause.as_ref().map(|_| Allowance::StuckLock),
+        message: cause.unwrap_or_default(),
+        ..finding(differences)
+    };
     let failed = |finding: Finding| ScheduleOutcome::Failed(Box::new(finding));
     match verdict {
         // An instance that never gets the lock is a failure even if the data is right, so this comes first.
         _ if notes.is_stuck => {
-            let cause = "The lock outlives its lease, because each of B's attempts to take it extends it.";
-            let message = if experiment.has_waiter { cause } else { "" }.to_owned();
-            failed(Finding { harm: Harm::Stuck, message, ..finding(Vec::new()) })
+            let extended = "The lock outlives its lease, because each of B's attempts to take it extends it.";
+            let cause = experiment.has_waiter.then(|| extended.to_owned());
+            failed(stuck(cause.or_else(|| permanent_lock(record, profile, schedule)), Vec::new()))
+        }
+        // These conditions test a retry, which a real API would refuse again and again.
+        TrialVerdict::Serializable(_)
+            if schedule.condition.is_caution() && !record.state.reused_keys.is_empty() =>
+        {
+            let message = latent::reused_key(&record.state).unwrap_or_default();
+            failed(Finding {
+                harm: Harm::Error,
+                message,
+                mistake: None,
+                is_certain: false,
+                ..finding(Vec::new())
+            })
         }
         TrialVerdict::Serializable(caveat) => ScheduleOutcome::Passed(Box::new(trial), caveat),
         // The schedule has no expiry, so it is not to blame for damage that an accidental one may have
@@ -100,14 +123,9 @@ pub(crate) fn outcome_of(
             "The data was wrong, but the run took so long that the lease may have expired.".to_owned(),
             None,
         ),
-        TrialVerdict::Violation(differences) => failed(match stuck_lock(record, profile, schedule) {
+        TrialVerdict::Violation(differences) => failed(match permanent_lock(record, profile, schedule) {
             // The missing work is only the consequence.
-            Some(name) => {
-                let message = format!(
-                    "The lock ({name}) is left without an expiry, so later runs are refused for ever."
-                );
-                Finding { harm: Harm::Stuck, message, ..finding(differences) }
-            }
+            cause @ Some(_) => stuck(cause, differences),
             None => finding(differences),
         }),
         TrialVerdict::CheckFailed(differences) => {
@@ -117,7 +135,7 @@ pub(crate) fn outcome_of(
         TrialVerdict::Inconclusive(ambiguity, differences) => {
             let mut reason = explain_ambiguity(&ambiguity, &differences);
             if let Some(place) = place_in_doubt(&ambiguity, record, profile, &differences) {
-                let flag = flags_for(Setting::Ignore, [place].into_iter());
+                let flag = flags_for(Setting::Ignore, [&place].into_iter());
                 reason += &format!(
                     " The doubt concerns only {place}. If that holds no data that matters, add {flag}."
                 );
@@ -133,15 +151,16 @@ pub(crate) fn outcome_of(
     }
 }
 
-/// Returns the one table or key in which work was skipped or repeated, unless the job changes nothing else.
-fn place_in_doubt<'d>(
+/// Returns the exact name of the one table or key in which work was skipped or repeated, unless the job changes
+/// nothing else.
+fn place_in_doubt(
     ambiguity: &Ambiguity,
     record: &Record,
-    profile: &'d Profile,
-    differences: &'d [Difference],
-) -> Option<&'d String> {
+    profile: &Profile,
+    differences: &[Difference],
+) -> Option<String> {
     let changed: BTreeSet<&Place> = profile.traces.iter().flat_map(|trace| trace.changes.places()).collect();
-    let mut names: BTreeSet<&String> = differences.iter().map(|difference| &difference.place).collect();
+    let mut names: BTreeSet<String> = differences.iter().map(exact_place_of).collect();
     match ambiguity {
         Ambiguity::SkippedWork => {
             let successful = (0..record.instances.len()).filter(|instance| record.has_succeeded(*instance));
@@ -149,39 +168,48 @@ fn place_in_doubt<'d>(
                 .flat_map(|instance| write_attempts(&record.of(instance), profile).rejected)
                 .collect();
             let places = changed.iter().filter(|place| rejected.iter().any(|write| write.mentions(place)));
-            names.extend(places.map(|place| &place.name));
+            names.extend(places.map(|place| exact_place(place)));
         }
         Ambiguity::RepeatedWork
             if differences.iter().all(|difference| difference.harm != Harm::Unrefused) => {}
         _ => return None,
     }
-    names.first().copied().filter(|_| names.len() == 1 && changed.len() > 1)
+    names.first().cloned().filter(|_| names.len() == 1 && changed.len() > 1)
 }
 
-/// Returns the name of a lock that A has left behind without any lifetime or time, and that has kept B out.
-fn stuck_lock<'p>(record: &Record, profile: &'p Profile, schedule: Schedule) -> Option<&'p String> {
-    let state = &record.state;
+/// Returns a sentence on a lock that A has left behind and that has kept B out, if time cannot end it.
+fn permanent_lock(record: &Record, profile: &Profile, schedule: Schedule) -> Option<String> {
+    let (state, trace, rival) = (&record.state, profile.trace(schedule), record.of(B));
+    let mask = &profile.normaliser.mask;
     let remains = |lock: &&Hold| {
-        let Some(taken) = lock.row.as_ref().filter(|_| !lock.stores_time) else { return false };
+        let Some(taken) = &lock.row else { return false };
         let is_lock = |row: &&Row| match row.place.server.is_database() {
             true => (&row.place, &row.key) == (&taken.place, &taken.key),
-            false => row.place.generalised() == taken.place.generalised(),
+            // A key that a clean run also leaves is data, even if its name has the pattern of the lock's.
+            false => {
+                row.place.generalised() == taken.place.generalised()
+                    && trace.changes.added().all(|clean| (&clean.place, &clean.key) != (&row.place, &row.key))
+            }
         };
-        state
-            .rows
-            .added()
-            .filter(is_lock)
-            .any(|row| row.lifetime_names().all(|name| !state.lifetimes.contains_key(&name)))
+        let never_expires = |row: &Row| row.lifetime_names().all(|name| !state.lifetimes.contains_key(&name));
+        state.rows.added().filter(is_lock).any(never_expires)
+            && !lock.has_unread_date(mask)
+            && !rival.iter().any(|sent| lock.has_time_read_by(sent, mask))
     };
-    // B never got as far as its work, although A had ended.
-    let is_shut_out = schedule.condition.is_caution() && writes(&record.of(B), profile).is_empty();
-    profile.trace(schedule).locks().find(remains).filter(|_| is_shut_out).map(|lock| &lock.name)
+    // B never got the lock, or as far as its work, although A had ended.
+    let is_shut_out = schedule.condition.is_caution()
+        && writes(&rival, profile).is_empty()
+        && !rival
+            .iter()
+            .any(|sent| profile.acquires.has_succeeded(sent) && sent.summary.answer == Answer::Yes);
+    let Hold { name, .. } = trace.locks().find(remains).filter(|_| is_shut_out)?;
+    Some(format!("The lock ({name}) is left without an expiry, so later runs are refused for ever."))
 }
 
 /// Returns a finding that names no anomaly, because its run may be correct.
 pub(crate) fn as_uncertain(mut finding: Finding, mistake: Option<Mistake>) -> Finding {
     finding.events.iter_mut().for_each(|event| (event.cycle_step, event.is_key) = (None, false));
-    Finding { mistake, cycle: None, is_certain: false, ..finding }
+    Finding { mistake, cycle: None, defect: None, is_certain: false, ..finding }
 }
 
 /// Returns the finding for a crash. It quotes the server's error, or else the job's own output or response.
@@ -204,7 +232,8 @@ pub(crate) fn explain_crash(
             .map_or(format!("{actor} {ending}."), |text| format!("{actor} responds with \"{text}\".")),
     };
     let finding = finding_of(record, profile, &Experiment::new(schedule, None), &[], &Evidence::default());
-    Finding { message, harm: Harm::Error, mistake: None, is_certain: false, ..finding }
+    let defect = crash.is_deadlock.then_some(Allowance::Deadlock);
+    Finding { message, harm: Harm::Error, defect, mistake: None, is_certain: false, ..finding }
 }
 
 /// Writes the explanation of a finding again, from the evidence of further runs. Its damage stays as it is.
@@ -319,6 +348,7 @@ fn finding_of(
         message: String::new(),
         events: timeline_of(record, profile, &highlights, &key, evidence),
         mistake,
+        defect: None,
         is_certain: true,
         skips_time: record.faults.iter().any(|timed| matches!(timed.fault, Fault::Expiry(_))),
     }

@@ -8,11 +8,14 @@
 mod boundary;
 mod second_runs;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::slice;
+use std::time::Duration;
 
 use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{Condition, Job, JobAudit, Obstacle, Schedule};
+use fencepost_scenarios::internal::job::{
+    Allowance, Condition, ConditionResult, Job, JobAudit, Obstacle, Schedule,
+};
 
 use self::boundary::{RUNS_MAX, Series};
 use self::second_runs::first_runs_to_try;
@@ -22,15 +25,15 @@ use super::execution::serial::run_repeatedly;
 use super::execution::testbed::Testbed;
 use super::explanation::untested::inconclusive;
 use super::record::serial::{Order, SerialRun};
-use super::record::{JOB, Program};
+use super::record::{Ending, JOB, Program};
 use super::runner::{Abort, Purpose, Runner};
 use super::search::later_runs::has_later_path;
 use super::search::{Scope, SearchResult};
 use super::variants::{Variant, audit_variants, merge, search_on};
 use crate::Error;
 
-/// The most values that a note names.
-const NAMES_MAX: usize = 3;
+/// The time beyond that of usual runs after which a waiting instance has hung, where a series has shown that one does.
+const HANG_MARGIN: Duration = Duration::from_secs(3);
 
 /// A search on the data of earlier runs.
 struct Stage<'a> {
@@ -39,6 +42,8 @@ struct Stage<'a> {
     start: Schedule,
     /// Whether a pass needs it: both programs are known to run there, and the behaviour changes.
     is_required: bool,
+    /// The time after which a waiting instance counts as refused, if the series has hung there.
+    hangs_after: Option<Duration>,
 }
 
 /// Returns the job and the second instance in turn.
@@ -88,68 +93,89 @@ pub(crate) fn run_series(
     }
 }
 
-/// Repeats each variant serially. Returns the stages that this calls for, and adds notes on what it cannot
-/// reach.
+/// Repeats each variant serially. Returns the stages that this calls for, and the reason why they cannot add up to a
+/// pass, if there is one.
 fn plan<'a>(
     testbed: &mut Testbed<'a>,
     variants: &'a [Variant],
     search_results: &[SearchResult],
     mut early_series: EarlySeries,
-    audit: &mut JobAudit,
-) -> Result<Vec<Stage<'a>>, Error> {
-    let (mut stages, mut moving, mut run_count) = (Vec::new(), BTreeSet::new(), RUNS_MAX);
-    let period = period_of(&audit.job);
-    for (index, (variant, SearchResult { profile, .. })) in variants.iter().zip(search_results).enumerate() {
+    job: &Job,
+) -> Result<(Vec<Stage<'a>>, Option<String>), Error> {
+    let (mut stages, mut doubt, period) = (Vec::new(), None, period_of(job));
+    for (index, (variant, search_result)) in variants.iter().zip(search_results).enumerate() {
+        let SearchResult { profile, shared_reads, .. } = search_result;
         variant.select(testbed);
-        let runs = match early_series
-            .remove(&testbed.is_equal)
-            .map_or_else(|| run_series(testbed, profile, period), Ok)
-        {
-            Ok(runs) => runs,
-            Err(Abort::Fatal(error)) => return Err(error),
-            Err(Abort::Limit(problem, _)) => {
-                audit.notes.push(format!(
-                    "Later runs were not raced, because in a series of runs an instance {problem}."
-                ));
-                continue;
-            }
-        };
+        let early = early_series.remove(&testbed.is_equal);
+        let runs =
+            early.map_or_else(|| run_series(testbed, profile, period), Ok).map_err(Abort::into_error)?;
 
         let mut starts = Vec::new();
         if index == 0 && variant.job.has_rival() {
             let first_runs =
-                first_runs_to_try(&runs, !audit.job.has_rival(), has_later_path(profile, JOB)).into_iter();
-            starts.extend(first_runs.map(|has_run| (Schedule { has_run, ..Schedule::LOCKSTEP }, false)));
+                first_runs_to_try(&runs, !job.has_rival(), has_later_path(profile, JOB)).into_iter();
+            starts
+                .extend(first_runs.map(|has_run| (Schedule { has_run, ..Schedule::LOCKSTEP }, false, false)));
         }
         let series = Series::new(&runs, period, &profile.normaliser);
+        let has_hung = |run: &SerialRun| run.ending == Some(Ending::Killed);
         for count in series.boundaries() {
-            let start = Schedule { earlier_runs: count as u8, ..Schedule::LOCKSTEP };
-            if starts.iter().all(|(other, _)| earlier_programs(*other, testbed) != in_turn(testbed, count)) {
+            let (start, next) =
+                (Schedule { earlier_runs: count as u8, ..Schedule::LOCKSTEP }, &runs[count + 1]);
+            if has_hung(next) {
+                starts.retain(|(other, ..)| earlier_programs(*other, testbed) != in_turn(testbed, count));
+            }
+            if starts.iter().all(|(other, ..)| earlier_programs(*other, testbed) != in_turn(testbed, count)) {
                 // A rival that is refused may have used up a quota of its own, and be unable to run first.
-                starts.push((start, !variant.job.has_rival() || runs[count + 1].has_succeeded()));
+                let is_required = !variant.job.has_rival() || next.has_succeeded() || has_hung(next);
+                starts.push((start, is_required, has_hung(next)));
             }
         }
-        // Each stage can then continue from the data of the one before.
-        starts.sort_by_key(|(start, _)| earlier_programs(*start, testbed));
-        stages.extend(starts.into_iter().map(|(start, is_required)| Stage { variant, start, is_required }));
-
-        let values = series.moving_values();
-        if !values.is_empty() {
-            run_count = run_count.min(runs.len());
+        if runs.iter().any(has_hung) && !starts.iter().any(|(.., hangs)| *hangs) {
+            doubt = Some(format!(
+                "Run {} of a series did not finish, and the instances could not be raced before it. If it is slow, raise \
+                 --timeout. If it waits at a limit, prepare data that is close to that.",
+                runs.len()
+            ));
         }
-        moving.extend(values);
-    }
+        // Each stage can then continue from the data of the one before.
+        starts.sort_by_key(|(start, ..)| earlier_programs(*start, testbed));
+        stages.extend(starts.into_iter().map(|(start, is_required, hangs)| Stage {
+            variant,
+            start,
+            is_required,
+            hangs_after: hangs.then(|| time_to_hang(&runs)),
+        }));
 
-    if !moving.is_empty() {
-        let names: Vec<_> = moving.into_iter().take(NAMES_MAX).collect();
-        let further = if stages.iter().any(|stage| stage.start.earlier_runs > 0) { " further" } else { "" };
-        audit.notes.push(format!(
-            "No{further} limit was reached in {run_count} serial runs, although the job reads data that they keep changing: {}. \
-             If there is a limit, a race at it was not tested. Prepare data that is close to it.",
-            names.join(", ")
-        ));
+        if let Some(name) = series.moving_value(shared_reads).filter(|_| !job.allows(Allowance::StaleRead)) {
+            doubt = Some(format!(
+                "Both instances read the same value of {name}, and then committed. If the job compares that value with a \
+                 limit, both can pass it, but {} serial runs reached none. Prepare data that is close to the limit. If \
+                 there is none, add --allow {}.",
+                runs.len(),
+                Allowance::StaleRead.name()
+            ));
+        }
     }
-    Ok(stages)
+    Ok((stages, doubt))
+}
+
+/// Returns a time that two instances need only if they wait, given the first two of some serial runs.
+fn time_to_hang(runs: &[SerialRun]) -> Duration {
+    runs.iter().take(2).map(|run| run.state.age).max().unwrap_or_default() * 2 + HANG_MARGIN
+}
+
+/// Makes `order` inconclusive if it has passed. Returns `false` if it has not.
+fn doubt_order(audit: &mut JobAudit, reason: &str) -> bool {
+    let has_passed = |result: &&mut ConditionResult| {
+        (result.condition, result.status) == (Condition::Order, Status::Passed)
+    };
+    audit
+        .results
+        .iter_mut()
+        .find(has_passed)
+        .map(|order| *order = inconclusive(Condition::Order, reason))
+        .is_some()
 }
 
 /// Adds the races of later runs to an audit that has not failed. `search_results` are those of the
@@ -166,8 +192,9 @@ pub(crate) fn audit_later_runs<'a>(
 ) -> Result<Option<(&'a Variant, Vec<SearchResult>)>, Error> {
     (testbed.operator.stage)("repeating the job to find a limit");
     let mut untested = None;
-    for Stage { variant, start, is_required } in plan(testbed, variants, search_results, early_series, audit)?
-    {
+    let (stages, doubt) = plan(testbed, variants, search_results, early_series, &audit.job)?;
+    for Stage { variant, start, is_required, hangs_after } in stages {
+        testbed.pace.hangs_after = hangs_after;
         let mut stage_audit = JobAudit::untested(&audit.job, None);
         let result = audit_after_runs(start, Scope::Decisive, testbed, variant, &mut stage_audit);
 
@@ -176,14 +203,9 @@ pub(crate) fn audit_later_runs<'a>(
         if let Some(Obstacle { problem, .. }) = &stage_audit.obstacle {
             let runs = runs_in_words(earlier_programs(start, testbed).len());
             let reason = format!("The instances were not raced after {runs}: {problem}");
-            let order = audit.results.iter_mut().find(|result| result.condition == Condition::Order);
-            match order.filter(|order| is_required && order.status == Status::Passed) {
-                Some(order) => {
-                    let reason =
-                        format!("The job's behaviour changes in later runs, as at a quota. {reason}");
-                    *order = inconclusive(Condition::Order, &reason);
-                }
-                None => untested = untested.or(Some(reason)),
+            let at_quota = format!("The job's behaviour changes in later runs, as at a quota. {reason}");
+            if !(is_required && doubt_order(audit, &at_quota)) {
+                untested = untested.or(Some(reason));
             }
         } else if stage_audit.failure().is_some() {
             merge(&mut stage_audit, audit);
@@ -195,6 +217,10 @@ pub(crate) fn audit_later_runs<'a>(
             (audit.notes, audit.untried) = (notes, stage_audit.untried);
         }
         result?;
+    }
+    testbed.pace.hangs_after = None;
+    if let Some(reason) = doubt {
+        doubt_order(audit, &reason);
     }
     audit.notes.extend(untested);
     Ok(None)
@@ -217,7 +243,9 @@ pub(crate) fn audit_after_runs<'a>(
     let stage = format!("racing after {}", runs_in_words(first_runs.programs.len()));
     if audit.only.is_some() {
         // A single schedule is being replayed, so no calibration has shown yet when an instance has finished.
-        testbed.serial(&Order::of(&in_turn(testbed, 2)), Purpose::WarmUp).map_err(Abort::into_error)?;
+        let runs =
+            testbed.serial(&Order::of(&in_turn(testbed, 2)), Purpose::WarmUp).map_err(Abort::into_error)?;
+        testbed.pace.hangs_after = (start.earlier_runs > 0).then(|| time_to_hang(&runs));
     }
     match testbed.start_from(first_runs) {
         Ok(()) => {}

@@ -3,6 +3,7 @@
 //! Everything that starts a process is behind [`Runner`]. `execution` implements it on real servers and
 //! `recording` on stored results, so the tests can run the whole search without a server.
 
+use std::fmt;
 use std::time::Duration;
 
 use fencepost_scenarios::internal::job::Schedule;
@@ -16,11 +17,31 @@ use crate::{Error, process};
 
 /// The reason why a run has no result.
 pub(crate) enum Abort {
-    /// An instance broke a limit, but the audit can go on. The text completes "an instance ...", as in "did
-    /// not finish within 30 s", and the lines are the end of its output.
-    Limit(String, Vec<String>),
+    /// An instance broke a limit, but the audit can go on. The lines are the end of its output.
+    Limit(Breach, Vec<String>),
     /// The audit cannot go on.
     Fatal(Error),
+}
+
+/// The limit that an instance has broken. It is displayed as its `problem`.
+pub(crate) struct Breach {
+    /// A phrase that completes "an instance ...", as in "did not finish within 30 s".
+    pub(crate) problem: String,
+    /// Sentences that say what each instance was waiting for, or `None` if one may only have been slow.
+    pub(crate) waits: Option<String>,
+}
+
+impl Breach {
+    /// Returns the sentences that follow the problem of a trial.
+    pub(crate) fn advice(&self) -> &str {
+        self.waits.as_deref().unwrap_or("If it is slow, raise --timeout.")
+    }
+}
+
+impl fmt::Display for Breach {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.problem)
+    }
 }
 
 impl Abort {
@@ -76,6 +97,9 @@ pub(crate) struct Experiment {
     pub(crate) is_brief: bool,
     /// The program that runs once more at the end.
     pub(crate) next_run: Option<Program>,
+    /// Whether B is left waiting for all of `--max-wait`. That follows from the schedule and the search, so it is not
+    /// part of the key.
+    pub(crate) waits_long: bool,
     /// An instance and one of its requests, which waits until the other has done all that it can. Only the
     /// explanation of a failure uses this, so it is not part of the key.
     pub(crate) deferred: Option<(usize, RequestId)>,
@@ -91,6 +115,7 @@ impl Experiment {
             has_recovery: false,
             is_brief: false,
             next_run: None,
+            waits_long: false,
             deferred: None,
         }
     }
@@ -106,6 +131,7 @@ impl Experiment {
             has_recovery,
             is_brief,
             next_run,
+            waits_long: _,
             deferred: _,
         } = self;
         let next = next_run.map(|program| format!(", then {program}")).unwrap_or_default();

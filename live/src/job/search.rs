@@ -26,9 +26,10 @@
 //! expiry:3        A has read 100, so both write 90. `decision` repeats this, and reports a failure.
 //! ```
 //!
-//! Three more modules add runs: `switches` pauses both instances, `later_runs` races them on the data of an
-//! earlier run, and `drain` runs a program once more after a race. `forecast` tells the runner which trials
-//! are likely to follow, so that it can run those side by side.
+//! Four more modules add runs: `switches` pauses both instances, `race_paths` does so at requests that no
+//! serial run has, `later_runs` races them on the data of an earlier run, and `drain` runs a program once
+//! more after a race. `forecast` tells the runner which trials are likely to follow, so that it can run those
+//! side by side.
 
 mod calibration;
 mod crashes;
@@ -39,6 +40,7 @@ pub(crate) mod later_runs;
 mod leases;
 mod plan;
 mod pruning;
+mod race_paths;
 mod switches;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -51,10 +53,12 @@ use self::drain::Follower;
 use self::later_runs::one_sided_place;
 use self::leases::Leases;
 use self::plan::{Stage, sample, schedules_of, stages};
+use self::pruning::is_reordered;
+use self::race_paths::RacePaths;
 use self::switches::schedules_with_switches;
 use super::comparison::footprint::Footprint;
-use super::comparison::overwrite::encoded_overwrite;
 use super::comparison::profile::Profile;
+use super::comparison::stale_read::{SharedRead, shared_reads};
 use super::explanation::coverage::describe_coverage;
 use super::explanation::tally::{ScheduleOutcome, Tally};
 use super::explanation::untested::{TimeSkip, without_trials};
@@ -80,6 +84,9 @@ pub(crate) struct Search<'s> {
     /// The `expiry` schedules that have passed or were pruned, with the behaviour of B in each of their
     /// experiments.
     takeovers: Vec<(Schedule, Vec<Footprint>)>,
+    /// The `order` schedules whose trial has sent other requests before the stop than the trace does.
+    reordered: Vec<Schedule>,
+    race_paths: RacePaths,
     leases: Leases,
     followers: Vec<Follower>,
     /// The schedules that are planned and have not been run, in order.
@@ -89,8 +96,8 @@ pub(crate) struct Search<'s> {
     /// The best chance to take over that skipped time has given B. It explains an `expiry` that has no trial.
     time_skip: TimeSkip,
     crashes: Crashes,
-    /// The encoded values that an instance has overwritten after a stale read, in a schedule that passed.
-    overwritten: BTreeSet<String>,
+    /// The reads after which both instances have committed, in a schedule that passed.
+    shared_reads: BTreeSet<SharedRead>,
     /// Whether B has once been left waiting for the lock of a killed A. One such trial is run per search.
     has_tried_waiter: bool,
     /// The number of runs since the calibration that could have shown unstable data.
@@ -133,6 +140,8 @@ pub(crate) struct SearchResult {
     pub(crate) failed: Option<FailedRun>,
     /// The way in which B has ended after it had to wait for A, if it ever had to.
     pub(crate) waiter: Option<Ending>,
+    /// The reads after which both instances have committed, in a schedule that passed.
+    pub(crate) shared_reads: BTreeSet<SharedRead>,
 }
 
 /// A run that did not pass, and the experiment that repeats it.
@@ -176,13 +185,15 @@ pub(crate) fn run_search(
         unraced,
         footprints: Vec::new(),
         takeovers: Vec::new(),
+        reordered: Vec::new(),
+        race_paths: RacePaths::default(),
         leases: Leases::new(),
         followers: Vec::new(),
         pending: VecDeque::new(),
         finished: 0,
         time_skip: TimeSkip::None,
         crashes: Crashes::default(),
-        overwritten: BTreeSet::new(),
+        shared_reads: BTreeSet::new(),
         has_tried_waiter: false,
         stable_runs: 0,
         suspects: BTreeMap::new(),
@@ -194,7 +205,6 @@ pub(crate) fn run_search(
         audit.untried = search.untried();
     }
     audit.has_deadlock = search.crashes.has_deadlock;
-    audit.overwritten = search.overwritten.iter().cloned().collect();
     search.conclude_interleavings(audit);
     let failure = audit.failure().and_then(|result| result.finding.as_ref());
     let failed = failure.and_then(|finding| search.suspects.remove(&finding.schedule.to_string()));
@@ -216,6 +226,7 @@ pub(crate) fn run_search(
             serial_runs: search.serial_runs,
             failed,
             waiter: search.waiter,
+            shared_reads: search.shared_reads,
         })
     })
 }
@@ -326,14 +337,19 @@ impl Search<'_> {
         let mut tally = Tally::default();
         let may_prune = self.scope != Scope::Exhaustive && !is_replay;
         let mut awaits_switches = condition == Condition::Order && !is_replay;
+        let mut awaits_race_paths = awaits_switches;
         while !tally.is_settled() {
             let Some(schedule) = self.pending.front().copied().filter(|next| next.condition == condition)
             else {
-                if !std::mem::take(&mut awaits_switches) {
+                let is_repeated = self.scope == Scope::Decisive;
+                // Each round is chosen from the trials before it.
+                let with_switches = if std::mem::take(&mut awaits_switches) {
+                    schedules_with_switches(&self.profile, &self.footprints, is_repeated)
+                } else if std::mem::take(&mut awaits_race_paths) {
+                    self.race_paths.take(is_repeated)
+                } else {
                     break;
-                }
-                let with_switches =
-                    schedules_with_switches(&self.profile, &self.footprints, self.scope == Scope::Decisive);
+                };
                 self.pending = with_switches.into_iter().chain(self.pending.drain(..)).collect();
                 continue;
             };
@@ -422,8 +438,9 @@ impl Search<'_> {
             Abort::Fatal(error) => Err(error),
             Abort::Limit(problem, _) => Ok(vec![ScheduleOutcome::Inconclusive(
                 format!(
-                    "In the schedule {}, an instance {problem}. If it is slow, raise --timeout.",
-                    self.profile.numbered(schedule)
+                    "In the schedule {}, an instance {problem}. {}",
+                    self.profile.numbered(schedule),
+                    problem.advice()
                 ),
                 None,
             )]),
@@ -448,7 +465,9 @@ impl Search<'_> {
         if schedule.switches == Switches::None {
             self.footprints.push(KnownFootprint { schedule, footprint: Footprint::of(trial) });
         }
-        self.overwritten.extend(encoded_overwrite(&trial.record, &self.profile));
+        self.shared_reads.extend(shared_reads(&trial.record, &self.profile));
+        self.reordered.extend(is_reordered(&self.profile, schedule, &trial.record).then_some(schedule));
+        self.race_paths.learn(&self.profile, schedule, &trial.record);
         self.stable_runs += 1;
         if trial.notes.rival_wait.is_some() {
             self.waiter = trial.record.ending(B).cloned();

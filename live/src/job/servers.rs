@@ -359,7 +359,7 @@ impl Servers {
         }
         for (variable, endpoint) in &self.endpoints {
             let effects = lock(&endpoint.state);
-
+            state.reused_keys.extend(effects.reused_keys.iter().cloned());
             for Call { target, body } in &effects.calls {
                 let name =
                     if self.endpoints.len() > 1 { format!("{target} at {variable}") } else { target.clone() };
@@ -403,7 +403,7 @@ impl Servers {
     /// this works whichever clock the job reads.
     pub(crate) fn age(&mut self, clock_advance: &ClockAdvance, mask: &Mask) -> Result<()> {
         let (length, places) = (clock_advance.length, &clock_advance.places);
-        self.keys.iter().try_for_each(|keys| keys.age(length, places, mask))?;
+        self.keys.iter().try_for_each(|keys| keys.age(clock_advance, mask))?;
         match self.tables.iter_mut().try_for_each(|tables| tables.age(length, places, mask)) {
             // The paused job may have locked a whole table, whose times then stay as they are.
             Ok(()) | Err(QueryError::Locked) => Ok(()),
@@ -415,6 +415,12 @@ impl Servers {
     /// session is identified by the peer port that the server sees.
     pub(crate) fn wait_of(&mut self, session: u16) -> Result<Option<Wait>> {
         Ok(self.tables.as_mut().map(|tables| tables.dialect.wait_of(session)).transpose()?.flatten())
+    }
+
+    /// Returns the sessions of the database for whose locks a session waits.
+    pub(crate) fn blockers_of(&mut self, session: u16) -> Result<Vec<u16>> {
+        let rows = self.tables.as_mut().map(|tables| tables.dialect.blockers_of(session)).transpose()?;
+        Ok(rows.unwrap_or_default().concat().iter().filter_map(|port| port.parse().ok()).collect())
     }
 
     /// Ends one session of the database, or with `None` all of the job's, and waits until their locks are

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{Job, JobAudit, Schedule, Variety};
+use fencepost_scenarios::internal::job::{ConditionResult, Job, JobAudit, Schedule, Variety};
 
 use super::execution::parallel::SpareWork;
 use super::execution::placeholder::has_placeholders;
@@ -111,15 +111,17 @@ pub(crate) fn merge(audit: &mut JobAudit, earlier: &JobAudit) {
         return;
     }
     // A condition that was not tested has the rank `None`, which is the lowest.
-    let rank = |status| {
-        [Status::Passed, Status::Inconclusive, Status::Failed].iter().position(|ranked| *ranked == status)
+    let rank = |result: &ConditionResult| {
+        let statuses = [Status::Passed, Status::Inconclusive, Status::Failed];
+        let has_defect = result.finding.as_ref().is_some_and(|finding| finding.defect.is_some());
+        (statuses.iter().position(|status| *status == result.status), has_defect)
     };
     let has_failed = audit.failure().is_some();
     audit.has_deadlock |= earlier.has_deadlock;
     for (result, other) in audit.results.iter_mut().zip(&earlier.results) {
         let schedules = result.schedules + other.schedules;
         // A condition that was skipped because of a failure must not show the other audit's pass.
-        if rank(other.status) > rank(result.status) && !(has_failed && other.status == Status::Passed) {
+        if rank(other) > rank(result) && !(has_failed && other.status == Status::Passed) {
             *result = other.clone();
         }
         result.schedules = if result.status == Status::NotTested { 0 } else { schedules };
@@ -128,7 +130,6 @@ pub(crate) fn merge(audit: &mut JobAudit, earlier: &JobAudit) {
         (&mut audit.compared, &earlier.compared),
         (&mut audit.excluded, &earlier.excluded),
         (&mut audit.masked, &earlier.masked),
-        (&mut audit.overwritten, &earlier.overwritten),
     ] {
         let union: BTreeSet<String> = names.iter().chain(others).cloned().collect();
         *names = union.into_iter().collect();

@@ -3,7 +3,7 @@
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{
-    Condition, ConditionResult, Difference, Finding, Harm, JobAudit, Variety,
+    Allowance, Condition, ConditionResult, Difference, Finding, Harm, JobAudit, Variety,
 };
 
 use super::addresses;
@@ -46,14 +46,15 @@ impl Conclusion {
         }
         match decisive(audit) {
             Some(result @ ConditionResult { status: Status::Failed, finding: Some(finding), .. }) => {
-                let signal = if audit.exit_of(result) == Exit::Safety { Signal::Fail } else { Signal::Warn };
+                let signal =
+                    if audit.exit_of(result) == Exit::AsExpected { Signal::Warn } else { Signal::Fail };
                 let first = finding.differences.first();
                 let damage = first.map(|first| difference(first, "in a serial run")).unwrap_or_default();
                 new(
                     signal,
                     &headline(finding),
                     &format!("{} {damage} {}", message(finding), after_runs(finding)),
-                    &format!("{} {}", cause(finding), at_least_once(finding)),
+                    &format!("{} {} {}", cause(finding), at_least_once(finding), allowance(finding, audit)),
                 )
             }
             _ if audit.is_out_of_budget && decisive(audit).is_none() => new(
@@ -144,12 +145,8 @@ impl Conclusion {
                     "The database ended one transaction, and the job handled that error. {caution}"
                 )),
             ),
-            (None, None) if !audit.overwritten.is_empty() => {
-                (Signal::Warn, "No race was found in the data that could be compared.", caution)
-            }
             (None, None) => (Signal::Pass, "No race was found in the job.", caution),
         };
-        let advice = one_line(&format!("{} {advice}", overwritten(audit)));
         Conclusion { signal, answer: answer.to_owned(), addresses: Vec::new(), reason, advice }
     }
 
@@ -172,16 +169,16 @@ fn untried(audit: &JobAudit) -> String {
     }
 }
 
-/// Names the encoded values in which an update may have been lost, or returns nothing if there are none.
-fn overwritten(audit: &JobAudit) -> String {
-    if audit.overwritten.is_empty() {
-        return String::new();
-    }
-    format!(
-        "An update may be lost in {}: an instance read it, and overwrote it after the other had changed it. The value \
-         is encoded and differs between serial runs, so it was not compared. If it matters, decode it in a --check.",
-        enumeration(&audit.overwritten)
-    )
+/// Names the flag that accepts a deadlock or a stuck lock, or returns nothing if that would not change the result.
+fn allowance(finding: &Finding, audit: &JobAudit) -> String {
+    let is_open =
+        |defect: &Allowance| !audit.job.allows(*defect) && !audit.job.is_decisive(finding.schedule.condition);
+    let Some(defect) = finding.defect.filter(is_open) else { return String::new() };
+    let reason = match defect {
+        Allowance::Deadlock => "Take the locks in one order, or retry the transaction. If the caller retries",
+        _ => "Give the lock a lifetime in the request that takes it. If something else frees it",
+    };
+    format!("{reason}, add --allow {}.", defect.name())
 }
 
 /// Says that a race needs the data of earlier runs, or returns nothing if the prepared data is enough.

@@ -2,6 +2,7 @@
 //!
 //! `docs/schemas/job-audit.schema.json` describes the fields, which are added, never renamed or reused.
 
+use fencepost_scenarios::Exit;
 use fencepost_scenarios::internal::JobWording;
 use fencepost_scenarios::internal::job::{
     Access, Actor, ConditionResult, Contact, Cycle, Difference, Event, Finding, Fix, FixStatus, Harm,
@@ -50,10 +51,14 @@ impl JobCard<'_> {
 
     fn check(&self, result: &ConditionResult) -> Value {
         let (job, condition) = (&self.audit.job, result.condition);
-        let is_caution = condition.is_caution() && !job.required.contains(&condition);
+        let severity = match self.audit.exit_of(result) {
+            Exit::Liveness => "liveness",
+            _ if self.is_caution(result) => "caution",
+            _ => "safety",
+        };
         json!({
             "name": condition.name(),
-            "severity": if is_caution { "caution" } else { "safety" },
+            "severity": severity,
             "status": self.outcome(result).status_name(),
             "allowed": job.allowed.contains(&condition),
             "explanation": wording::summary(result),

@@ -135,9 +135,7 @@ impl JobCard<'_> {
     fn conditions(&self) -> Block {
         let (mut decisive, mut cautions) = (Vec::new(), Vec::new());
         for result in self.audit.results.iter().filter(|result| !result.is_moot) {
-            let is_caution =
-                result.condition.is_caution() && !self.audit.job.required.contains(&result.condition);
-            let group = if is_caution { &mut cautions } else { &mut decisive };
+            let group = if self.is_caution(result) { &mut cautions } else { &mut decisive };
             group.push(CheckRow {
                 result: self.outcome(result).label(),
                 name: result.condition.name(),
@@ -146,10 +144,8 @@ impl JobCard<'_> {
                 has_section: false,
             });
         }
-        let groups = [
-            ("Conditions, from the weakest (a failure exits with 1)", decisive),
-            ("Cautions (exit 0 without --require)", cautions),
-        ];
+        let groups =
+            [("Conditions, from the weakest", decisive), ("Cautions (exit 0 without --require)", cautions)];
         Block::Checks(groups.into_iter().filter(|(_, rows)| !rows.is_empty()).collect())
     }
 

@@ -3,7 +3,7 @@
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{
-    Anomaly, Condition, ConditionResult, Difference, Finding, Harm, JobAudit,
+    Allowance, Anomaly, Condition, ConditionResult, Difference, Finding, Harm, JobAudit,
 };
 use fencepost_scenarios::internal::shorten;
 use fencepost_scenarios::storage::Storage;
@@ -17,13 +17,13 @@ const NAMES_SHOWN: usize = 6;
 
 /// Returns the result that decides the exit status, or the only one that was asked for.
 pub(super) fn decisive(audit: &JobAudit) -> Option<&ConditionResult> {
-    let doubtful = || audit.results.iter().find(|result| audit.exit_of(result) == Exit::Inconclusive);
+    let with_exit = |exit| audit.results.iter().find(|result| audit.exit_of(result) == exit);
     let only = || {
         let schedule = audit.only?;
         let failed = audit.results.iter().find(|result| result.status == Status::Failed);
         failed.or_else(|| audit.results.iter().find(|result| result.condition == schedule.condition))
     };
-    audit.failure().or_else(doubtful).or_else(only)
+    [Exit::Safety, Exit::Liveness, Exit::Inconclusive].into_iter().find_map(with_exit).or_else(only)
 }
 
 /// States the damage and its condition.
@@ -57,6 +57,7 @@ pub(super) fn headline(finding: &Finding) -> String {
         Harm::Unrefused => "succeeds where it should be refused",
         Harm::Stuck => "leaves a stuck lock",
         Harm::FailedCheck => "fails your check",
+        Harm::Error if finding.defect == Some(Allowance::Deadlock) => "dies of a deadlock",
         Harm::Error => "ends with an error",
     };
     format!("The job {damage} {}.", finding.schedule.condition.circumstance())

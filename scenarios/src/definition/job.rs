@@ -3,6 +3,7 @@
 //! Each [`Setting`] is both a flag and a key of a job file. Both go through [`Job::set`], so they accept the same
 //! values, and [`Job::values`] is its inverse.
 
+mod allowance;
 mod request;
 mod schedule;
 
@@ -13,13 +14,9 @@ use crate::definition::address::AddressPattern;
 use crate::definition::storage::Storage;
 use crate::syntax::nearest::{after_colon, did_you_mean};
 use crate::syntax::quantity::{self, Kind, nanos, written_duration};
+pub use allowance::Allowance;
 pub use request::{CannedResponse, Preparation, Trigger, fill_placeholders, sql_verb};
 pub use schedule::{Schedule, Switches};
-
-/// The value of `allow` that accepts an instance whose write is rejected, and which still reports success.
-const SKIPPED_WORK: &str = "skipped-work";
-/// The value of `allow` that accepts instances which do one piece of work twice, with the result of doing it once.
-const REPEATED_WORK: &str = "repeated-work";
 
 /// The most experiments that can run at once.
 const PARALLEL_MAX: usize = 64;
@@ -57,10 +54,8 @@ pub struct Job {
     pub checks: Vec<String>,
     /// The conditions under which a failure is accepted.
     pub allowed: Vec<Condition>,
-    /// Whether an instance may report success although its write was rejected.
-    pub allows_skipped_work: bool,
-    /// Whether two instances may both do a piece of work, if the data is that of one.
-    pub allows_repeated_work: bool,
+    /// The kinds of behaviour that are accepted under any condition.
+    pub allowances: Vec<Allowance>,
     /// The cautions that count as failures.
     pub required: Vec<Condition>,
     /// The time after which a run counts as hung.
@@ -99,12 +94,12 @@ impl Default for Job {
             selected: Vec::new(),
             checks: Vec::new(),
             allowed: Vec::new(),
-            allows_skipped_work: false,
-            allows_repeated_work: false,
+            allowances: Vec::new(),
             required: Vec::new(),
             timeout: Duration::from_secs(60),
             // A little more than the most common timeouts, 5 and 10 s.
-            max_wait: Duration::from_secs(11),
+            // Clients usually give up after 30 s or 60 s.
+            max_wait: Duration::from_secs(65),
             isolation: None,
             allowed_addresses: Vec::new(),
             writable_paths: Vec::new(),
@@ -266,11 +261,12 @@ impl Job {
             Setting::Allow | Setting::Require if value.contains(',') => {
                 value.split(',').try_for_each(|part| self.set(setting, part))?
             }
-            Setting::Allow if value.trim() == SKIPPED_WORK => self.allows_skipped_work = true,
-            Setting::Allow if value.trim() == REPEATED_WORK => self.allows_repeated_work = true,
-            Setting::Allow => {
-                self.allowed.push(Condition::among(value, false, &[SKIPPED_WORK, REPEATED_WORK])?)
-            }
+            Setting::Allow => match Allowance::ALL.into_iter().find(|known| known.name() == value.trim()) {
+                Some(allowance) => self.allowances.push(allowance),
+                None => {
+                    self.allowed.push(Condition::among(value, false, &Allowance::ALL.map(Allowance::name))?)
+                }
+            },
             Setting::Require => self.required.push(Condition::among(value, true, &[])?),
             Setting::Timeout => self.timeout = duration(value)?,
             Setting::MaxWait => self.max_wait = duration(value)?,
@@ -316,9 +312,11 @@ impl Job {
             Setting::Only => self.selected.clone(),
             Setting::Check => self.checks.clone(),
             Setting::Allow => {
-                let skipped = self.allows_skipped_work.then(|| SKIPPED_WORK.to_owned());
-                let repeated = self.allows_repeated_work.then(|| REPEATED_WORK.to_owned());
-                names(&self.allowed).into_iter().chain(skipped).chain(repeated).collect()
+                let allowances = Allowance::ALL.into_iter().filter(|allowance| self.allows(*allowance));
+                names(&self.allowed)
+                    .into_iter()
+                    .chain(allowances.map(|allowance| allowance.name().to_owned()))
+                    .collect()
             }
             Setting::Require => names(&self.required),
             Setting::Timeout => unless_default(self.timeout, default.timeout),
@@ -360,6 +358,11 @@ impl Job {
     /// Returns `true` if a failure under this condition fails the audit.
     pub fn is_decisive(&self, condition: Condition) -> bool {
         !self.allowed.contains(&condition) && (!condition.is_caution() || self.required.contains(&condition))
+    }
+
+    /// Returns `true` if the user accepts a kind of behaviour.
+    pub fn allows(&self, allowance: Allowance) -> bool {
+        self.allowances.contains(&allowance)
     }
 
     /// Returns `true` if the rival is the job again, so that the two differ only in the values of their placeholders.

@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::audit::Status;
 use super::contact::Contact;
 use crate::Exit;
-use crate::definition::job::{Condition, Job, Schedule};
+use crate::definition::job::{Allowance, Condition, Job, Schedule};
 use crate::definition::storage::Storage;
 use crate::syntax::shell::quoted;
 use crate::verdict::fix::{Cycle, Fix};
@@ -40,8 +40,6 @@ pub struct JobAudit {
     pub excluded: Vec<String>,
     /// The names of the values that were masked, because they differ between identical serial runs.
     pub masked: Vec<String>,
-    /// The names of those among them that are encoded, and that an instance overwrote after a stale read.
-    pub overwritten: Vec<String>,
     /// The requests that the two instances were given.
     pub variety: Variety,
     /// The changes that were considered for the failure.
@@ -96,12 +94,15 @@ impl JobAudit {
     }
 
     /// Returns the exit status of one result alone. A failure does not count if the user has allowed it, or
-    /// if its condition is a caution that the user has not required.
+    /// if it is only a caution and the user has not required its condition.
     pub fn exit_of(&self, result: &ConditionResult) -> Exit {
-        let ConditionResult { condition, status, .. } = result;
+        let ConditionResult { condition, status, finding, .. } = result;
         let is_decisive = self.job.is_decisive(*condition);
+        let defect =
+            finding.as_ref().and_then(|finding| finding.defect).filter(|defect| !self.job.allows(*defect));
         match status {
-            Status::Failed if is_decisive => Exit::Safety,
+            Status::Failed if is_decisive || defect == Some(Allowance::Deadlock) => Exit::Safety,
+            Status::Failed if defect == Some(Allowance::StuckLock) => Exit::Liveness,
             // Without the order runs, nothing has been shown.
             Status::Inconclusive if is_decisive || *condition == Condition::Order => Exit::Inconclusive,
             _ => Exit::AsExpected,
@@ -200,6 +201,8 @@ pub struct Finding {
     pub cycle: Option<Cycle>,
     /// The mistake that the requests show.
     pub mistake: Option<Mistake>,
+    /// The defect for which it counts even under a condition that is otherwise a caution, unless the user allows that.
+    pub defect: Option<Allowance>,
     /// Whether the differences are certainly damage, and so call for a recipe.
     pub is_certain: bool,
     /// Whether a lease was made to expire without waiting for it.

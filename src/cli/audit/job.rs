@@ -85,7 +85,7 @@ pub(super) struct JobArguments {
     /// The time after which a run counts as hung [default: 60s]
     #[arg(long, value_name = "DURATION")]
     timeout: Option<String>,
-    /// The time for which the rival is left waiting for the lock, to see whether it gives up [default: 11s]
+    /// The time for which the rival is left waiting for the lock, to see whether it gives up [default: 65s]
     #[arg(long, value_name = "DURATION")]
     max_wait: Option<String>,
     /// End with the verdict, instead of then trying fixes on the unmodified job

@@ -39,10 +39,46 @@ fn real_jobs_are_raced_at_their_limit() {
 
 #[test]
 #[ignore = "needs PostgreSQL: .ci/full runs it"]
-fn real_jobs_that_reach_no_limit_pass_with_the_name_of_what_they_count() {
+fn real_jobs_that_reach_no_limit_pass_only_without_a_stale_count() {
     let sandbox = with_plan("job-far-limit", 100, "");
-    let ran = sandbox.run(audit_quota(&sandbox, "", ""), 0);
-    assert_says(&ran.stdout, &["No limit was reached in 21 serial runs", "the number of rows in projects"]);
+    let count = |lock: &str, insert: &str, flags: &str| {
+        let job = format!(
+            "psql -qXc BEGIN -c 'SELECT 1 FROM plans {lock}' -c 'SELECT count(*) FROM projects' -c '{insert}' -c COMMIT"
+        );
+        audit(&sandbox, &job, &format!("--schema schema.sql {flags}"))
+    };
+    let insert = "INSERT INTO projects DEFAULT VALUES";
+    let ran = sandbox.run(count("", insert, ""), 5);
+    assert_says(&ran.stdout, &["the number of rows in projects", "21 serial runs", "--allow stale-read"]);
+    sandbox.run(count("", insert, "--allow stale-read"), 0);
+    sandbox.run(count("FOR UPDATE", insert, ""), 0);
+    // This job reads only the result of the comparison, which is the same in every run.
+    sandbox.run(audit_quota(&sandbox, "", ""), 5);
+    sandbox.run(audit_quota(&sandbox, "FOR UPDATE", ""), 0);
+}
+
+#[test]
+#[ignore = "needs Redis: .ci/full runs it"]
+fn real_jobs_are_raced_before_a_run_that_hangs() {
+    let sandbox = Sandbox::new("job-hang");
+    let job = |take: &str| format!("r() {{ redis-cli -u $REDIS_URL \"$@\"; }}; {take}");
+    let racy = job("while [ $(r LLEN slots) -ge 3 ]; do sleep 0.5; done; r RPUSH slots taken");
+    let ran = sandbox.run(audit(&sandbox, &racy, "--timeout 15s"), 1);
+    let schedule = ran.stdout.split_whitespace().find(|word| word.ends_with("+after-2")).unwrap();
+    sandbox.run(audit(&sandbox, &racy, &format!("--schedule {schedule}")), 1);
+    let script = "return redis.call('llen', 'slots') < 3 and redis.call('rpush', 'slots', 'taken') or 0";
+    let atomic = job(&format!("while [ $(r EVAL \"{script}\" 0) = 0 ]; do sleep 0.5; done"));
+    sandbox.run(audit(&sandbox, &atomic, "--timeout 15s"), 0);
+}
+
+#[test]
+#[ignore = "needs Redis, and takes minutes: .ci/full runs it"]
+fn real_jobs_that_go_ahead_after_half_a_minute_fail() {
+    let sandbox = Sandbox::new("job-long-wait");
+    let job = "r() { redis-cli -u $REDIS_URL \"$@\"; }
+        for _ in $(seq 60); do [ $(r SET lock 1 NX EX 600) ] && break; sleep 0.5; done
+        r SET runs $(($(r GET runs) + 1)); r DEL lock";
+    assert_says(&sandbox.run(audit(&sandbox, job, ""), 1).stdout, &["stops waiting for the lock"]);
 }
 
 #[test]
@@ -77,7 +113,7 @@ fn real_jobs_are_compared_in_a_table_that_only_a_trigger_changes_in_a_race() {
                -c 'INSERT INTO seats SELECT NULL'";
     for count in [1, 3] {
         let ran = sandbox.run(audit(&sandbox, job, &format!("--schema schema.sql --parallel {count}")), 5);
-        assert_says(&ran.stdout, &["--ignore alarms"]);
+        assert_says(&ran.stdout, &["--ignore 'table alarms'"]);
     }
 }
 
@@ -115,13 +151,8 @@ fn real_jobs_have_a_headline_that_names_what_happened() {
         audit(&sandbox, "python3 cases.py outbox", "--schema schema.sql --http PAYMENT_URL --max-wait 1s");
 
     for (mut command, code, expected) in [
-        (deadlock, 0, ["two instances can deadlock", "--require errors"]),
-        (stuck, 0, ["leaves a stuck lock", "left without an expiry"]),
-        (
-            audit(&sandbox, "sh shell/encoded_cart.sh", ""),
-            0,
-            ["data that could be compared", "may be lost in cart"],
-        ),
+        (deadlock, 1, ["dies of a deadlock", "--allow deadlock"]),
+        (stuck, 3, ["leaves a stuck lock", "left without an expiry"]),
         (outbox, 1, ["at-least-once delivery", "--allow session"]),
     ] {
         command.current_dir(format!("{ROOT}/tests/jobs"));
@@ -137,4 +168,28 @@ fn real_jobs_on_mysql_read_from_the_snapshot_of_their_first_query() {
     let mut command = audit(&sandbox, "python3 cases.py transfer_from_snapshot", flags);
     command.args(["--setup", "python3 cases.py second_account"]).current_dir(format!("{ROOT}/tests/jobs"));
     assert_says(&sandbox.run(command, 1).stdout, &["A read it from the older snapshot"]);
+}
+
+#[test]
+#[ignore = "needs Redis, PostgreSQL and MySQL: .ci/full runs it"]
+fn real_jobs_that_block_each_other_are_told_who_waits_for_whom() {
+    let sandbox = Sandbox::new("job-blocked");
+    fs::write(sandbox.path("schema.sql"), include_str!("../../jobs/schema.sql")).unwrap();
+    let job =
+        |locks: [&str; 2]| format!("python3 '{ROOT}/tests/jobs/cases.py' crossed_locks {}", locks.join(" "));
+    for (server, second, waits) in [
+        (
+            "postgres",
+            "2",
+            ["A waits for B in SELECT pg_advisory_lock(", "B waits for A in SELECT pg_advisory_lock("],
+        ),
+        ("mysql", "key", ["A waits for B by repeating SET lock", "B waits for A in SELECT GET_LOCK('1'"]),
+    ] {
+        let flags = format!("--schema schema.sql --server {server} --schedule order:2 --timeout 8s");
+        let mut command = audit(&sandbox, &job(["1", second]), &flags);
+        command.args(["--rival", &job([second, "1"])]);
+        let report = sandbox.run(command, 5).stdout;
+        assert_says(&report, &["A and B block each other", waits[0], waits[1]]);
+        assert!(!report.contains("slow"), "{report}");
+    }
 }

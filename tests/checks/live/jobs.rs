@@ -42,7 +42,7 @@ fn verdict(sandbox: &Sandbox, mut command: Command) -> String {
     sandbox.assert_clean();
     let card: Value = serde_json::from_str(&ran.stdout).unwrap_or_else(|_| panic!("{}", ran.stderr));
     assert_described(&published("job-audit.schema.json"), card.clone(), "/checks/0");
-    let decisive = card["checks"].as_array().unwrap().iter().filter(|check| check["severity"] == "safety");
+    let decisive = card["checks"].as_array().unwrap().iter().filter(|check| check["severity"] != "caution");
     let describe = |check: &Value| {
         format!(" {} {}", check["name"], check["finding"]["mistake"]).replace('"', "").replace(" null", "")
     };

@@ -20,6 +20,8 @@ pub(crate) struct Crash<'r> {
     /// Whether it failed at a lock. The lock has then kept it out, so the schedule has still tested that
     /// lock.
     pub(crate) is_at_lock: bool,
+    /// Whether the database has ended a deadlock with its `error`, and it has not tried that request again.
+    pub(crate) is_deadlock: bool,
 }
 
 /// Returns the crash of an instance, or `None` if it has succeeded or only reports that it has lost to its
@@ -44,7 +46,14 @@ pub(crate) fn crash_of<'r>(
             other.id.fingerprint == sent.id.fingerprint && other.summary.answer == sent.summary.answer
         })
     };
-    let error = exchanges.iter().copied().find(|sent| sent.is_error() && !occurs_serially(sent));
+    let is_retried = |victim: &Exchange| {
+        exchanges
+            .iter()
+            .any(|sent| sent.granted > victim.granted && sent.id.fingerprint == victim.id.fingerprint)
+    };
+    let deadlock = exchanges.iter().copied().find(|sent| sent.is_deadlock_victim() && !is_retried(sent));
+    let error =
+        deadlock.or_else(|| exchanges.iter().copied().find(|sent| sent.is_error() && !occurs_serially(sent)));
     let lock_rows = || profile.traces.iter().flat_map(Trace::locks).filter_map(|lock| lock.row.as_ref());
     let has_seen_lock = exchanges
         .iter()
@@ -84,5 +93,6 @@ pub(crate) fn crash_of<'r>(
         instance,
         error,
         is_at_lock,
+        is_deadlock: deadlock.is_some(),
     })
 }

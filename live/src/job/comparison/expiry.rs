@@ -17,6 +17,9 @@ use crate::job::record::serial::ClockAdvance;
 ///
 /// Each lies between common lengths, so that a lease can end before the next run is due.
 const UNKNOWN_LENGTHS: [u64; 5] = [45, 400, 3_000, 5 * 3_600, 8 * 86_400];
+/// The most seconds by which a guess shortens the lifetimes of keys. More would delete those that the job keeps for a
+/// day or a week, which may be its data or its protection.
+const KEY_SECONDS_MAX: u64 = UNKNOWN_LENGTHS[3];
 
 /// Returns the seconds that outlast a lease of a known length.
 ///
@@ -71,8 +74,6 @@ impl Trace {
             .filter_map(|hold| hold.row.as_ref())
             .map(|row| row.place.generalised())
             .collect();
-        // The longest would also delete the keys that the job keeps for a day or a week.
-        let guesses = &UNKNOWN_LENGTHS[..UNKNOWN_LENGTHS.len() - usize::from(self.has_expiring_keys())];
         // Of two holds with the same advance, the first gives it its name, so the likeliest lease comes
         // first.
         let mut holds: Vec<_> = self.timed_holds(stop).collect();
@@ -80,10 +81,21 @@ impl Trace {
         let mut expiries = Vec::<Expiry>::new();
         for hold in holds {
             let known = hold.deadlines.iter().map(|length| (Some(*length), outlasting_seconds(*length)));
-            let guessed = guesses.iter().filter(|_| hold.is_stamped).map(|seconds| (None, *seconds));
+            // If keys expire, the longest guess passes only for stored times. It is then worth a run only for a record
+            // that the job changes again, as it does a lock or a claim.
+            let is_tried = |seconds: &u64| {
+                hold.is_stamped
+                    && (*seconds <= KEY_SECONDS_MAX || !self.has_expiring_keys() || hold.to.is_some())
+            };
+            let guessed = UNKNOWN_LENGTHS.into_iter().filter(is_tried).map(|seconds| (None, seconds));
             for (length, seconds) in known.chain(guessed) {
-                let clock_advance =
-                    ClockAdvance { length: Duration::from_secs(seconds), places: places.clone() };
+                let spares_keys = length.is_none() && self.has_expiring_keys();
+                let spared = if spares_keys { seconds.saturating_sub(KEY_SECONDS_MAX) } else { 0 };
+                let clock_advance = ClockAdvance {
+                    length: Duration::from_secs(seconds),
+                    places: places.clone(),
+                    spared: Duration::from_secs(spared),
+                };
                 let is_new = expiries.iter().all(|other| {
                     other.clock_advance.length.abs_diff(clock_advance.length) > merge_distance(seconds)
                 });

@@ -18,6 +18,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use fencepost_logs::internal::pattern;
+
+use crate::job::record::exchange::{Exchange, words_of};
 use crate::job::record::mask::Mask;
 use crate::job::record::state::{Cell, Place, Row, SessionLock, State};
 
@@ -71,6 +74,26 @@ impl Hold {
     /// Returns `true` for an advisory or named lock of a database session.
     pub(crate) fn is_of_session(&self) -> bool {
         self.row.is_none()
+    }
+
+    /// Returns `true` if it seems to hold a time in a format that the audit cannot move.
+    pub(crate) fn has_unread_date(&self, mask: &Mask) -> bool {
+        // Only its own values count. A row of data that also serves as a lock may have other dates.
+        self.row.iter().flat_map(Row::all_cells).any(|Cell { column, value }| {
+            (self.is_created || self.volatile.contains(column)) && mask.has_unread_date(value)
+        })
+    }
+
+    /// Returns `true` if a request reads a time that it stores, and so may judge its age. A test for null does not.
+    pub(crate) fn has_time_read_by(&self, sent: &Exchange, mask: &Mask) -> bool {
+        let Some(row) = self.row.as_ref().filter(|_| self.stores_time) else { return false };
+        let Some(read) = sent.read_part(&row.place) else { return false };
+        let read = pattern!(r"\w+\W* is (?:not )?null").replace_all(read, "");
+        let is_read = |cell: &Cell| {
+            !mask.times_after(0.0, &cell.value).is_empty()
+                && (read.contains('*') || words_of(&read).any(|word| word.eq_ignore_ascii_case(&cell.column)))
+        };
+        !row.place.server.is_database() || row.all_cells().any(is_read)
     }
 
     /// Returns `true` if it expires or stores a time, and so could be a lease.

@@ -23,11 +23,13 @@ use fencepost_scenarios::internal::job::{Difference, Job};
 
 use super::difference::differences;
 use super::hold::Hold;
+use super::leftovers::LeftoverMasks;
 use super::links::{Links, MaskedRow, RECORDS_MAX, WrongLinks};
 use super::noise::Noise;
 use super::selection::Selection;
 use super::trace::Trace;
 use crate::job::record::ServerInfo;
+use crate::job::record::exchange::Server;
 use crate::job::record::mask::{Mask, SERIAL_ID, pattern};
 use crate::job::record::serial::{ClockAdvance, Order, SerialRun, SerialRuns};
 use crate::job::record::state::{Cell, Place, Row, Rows, State};
@@ -63,6 +65,8 @@ pub(crate) struct Normaliser {
     pub(crate) noise: Noise,
     /// The columns whose masked values refer to each other.
     links: Links,
+    /// The masks for files and responses.
+    pub(crate) leftovers: LeftoverMasks,
     /// The records of locks, heartbeats and fixed windows, and the channels that wake the job's instances.
     /// They are left out, because they rightly depend on the interleaving.
     coordination: BTreeSet<Identity>,
@@ -111,6 +115,7 @@ impl Normaliser {
             selection,
             noise,
             links: Links::default(),
+            leftovers: LeftoverMasks::default(),
             coordination,
             lock_columns,
             serial_columns,
@@ -319,7 +324,7 @@ impl Normaliser {
             pattern!("<[^>]*>").split(key).map(|part| regex::escape(&pattern(part))).collect();
         let key_or_field = regex::Regex::new(&format!("^{}(?: |$)", literal_parts.join(".*")));
         let mut expiring =
-            self.lifetimes.iter().filter(|(_, length)| **length <= self.transient + clock_advance.length);
+            self.lifetimes.iter().filter(|(_, length)| **length <= self.transient + clock_advance.for_keys());
         expiring.any(|(name, _)| key_or_field.as_ref().is_ok_and(|names| names.is_match(name)))
     }
 
@@ -332,6 +337,43 @@ impl Normaliser {
     /// been skipped on the way to it.
     pub(crate) fn normalise(&self, state: &State, clock_advance: &ClockAdvance) -> Rows {
         self.normalise_at(state, clock_advance, state.time)
+    }
+
+    /// Returns a difference for each compared key that expires in only one of two states with equal data.
+    pub(crate) fn wrong_lifetimes(
+        &self,
+        states: [&State; 2],
+        clock_advance: &ClockAdvance,
+    ) -> Vec<Difference> {
+        // A state has no row for a key with its prepared value, whose lifetime can still have been removed.
+        let changed: BTreeSet<&str> =
+            states.iter().flat_map(|state| state.rows.places()).map(|place| place.name.as_str()).collect();
+        let is_unchanged = |name: &&String| {
+            !changed.contains(name.as_str())
+                && !name.match_indices(' ').any(|(at, _)| changed.contains(&name[..at]))
+        };
+        let unchanged: BTreeSet<&String> =
+            states.iter().flat_map(|state| state.lifetimes.keys()).filter(is_unchanged).collect();
+        let [actual, expected] = states.map(|state| {
+            let mut state = state.clone();
+            for name in &unchanged {
+                let place = Place { server: Server::Redis, name: (*name).clone() };
+                state.rows.add(Row { place, key: Vec::new(), cells: vec![Cell::new("value", "")] }, 1);
+            }
+            let mut keys = BTreeMap::<String, (Place, bool)>::new();
+            self.visit_compared(&state, clock_advance, state.time, |stored, masked, count| {
+                if count > 0 && stored.place.server == Server::Redis {
+                    let (_, expires) = keys.entry(stored.place.name.clone()).or_insert((masked.place, false));
+                    *expires |= stored.lifetime_names().any(|name| state.lifetimes.contains_key(&name));
+                }
+            });
+            let describe = |(place, expires)| {
+                let lifetime = Cell::new("value", if expires { "set to expire" } else { "permanent" });
+                (Row { place, key: Vec::new(), cells: vec![lifetime] }, 1)
+            };
+            Rows::from(Vec::from_iter(keys.into_values().map(describe)))
+        });
+        differences(&actual, &expected).into_iter().filter(|difference| !difference.is_count).collect()
     }
 
     /// Returns each compared record that a run has added or changed, or none if there are too many.
@@ -393,7 +435,7 @@ impl Normaliser {
                 full.filter(|_| count < 0 || remaining.is_some()).or(remaining)
             });
             // The presence of a key that could have expired by now depends only on timing.
-            if lifetime.is_some_and(|length| *length <= self.transient + clock_advance.length)
+            if lifetime.is_some_and(|length| *length <= self.transient + clock_advance.for_keys())
                 || self.coordination.contains(&identity(row))
             {
                 self.record_exclusion(&row.place.name);

@@ -1,39 +1,48 @@
-//! Finds an update that may be lost in a masked number, where no comparison of the data would show it.
+//! Finds an update that may be lost in a masked number or an encoded value, where no comparison of the data would show it.
 //!
 //! For example, two instances read a total, add a measured amount, and write the sum back. The total differs
 //! between serial runs, so it is masked, and the data always looks right. The requests still show the pattern
 //! of a lost update: A reads, B commits a write, and A overwrites. That makes a passing trial inconclusive,
 //! and not a failure, because the last write may be meant to win.
 
+use fencepost_logs::internal::pattern;
+
 use super::noise::{VARIES, is_readable};
 use super::profile::Profile;
+use super::selection::exact_column;
 use crate::job::record::exchange::{Exchange, commits, words_of};
 use crate::job::record::mask::pattern;
 use crate::job::record::state::{Cell, Place, Row};
-use crate::job::record::{Record, Timestamp};
+use crate::job::record::{B, Ending, Record, Timestamp};
 
-/// Returns the name of a masked number that an instance has read, and then overwritten after another instance
-/// has changed it.
+/// Returns the exact name of a masked number or an encoded value that an instance has read, and then overwritten after
+/// another instance has changed it.
 pub(crate) fn masked_overwrite(record: &Record, profile: &Profile) -> Option<String> {
-    overwritten(record, profile, true)
-}
-
-/// Returns the name of an encoded value that is overwritten in the same way. That is what sessions and caches
-/// do as a rule, so it only qualifies a pass.
-pub(crate) fn encoded_overwrite(record: &Record, profile: &Profile) -> Option<String> {
-    overwritten(record, profile, false)
-}
-
-fn overwritten(record: &Record, profile: &Profile, is_number: bool) -> Option<String> {
-    let mut values = masked_values(profile, is_number);
+    let is_service = matches!(record.ending(B), Some(Ending::Responded(_)));
+    let mut values = masked_values(profile).filter(|(row, _)| !(is_service && is_session(row)));
     let (row, column) =
         values.find(|(row, column)| is_overwritten(record, profile, &row.place, &column.to_lowercase()))?;
-    Some(row.name_of(column))
+    Some(exact_column(row, column))
 }
 
-/// Returns the row and the column of each masked number, or else of each encoded value, that one serial run
-/// leaves and the next replaces.
-fn masked_values(profile: &Profile, is_number: bool) -> impl Iterator<Item = (&Row, &String)> {
+/// Returns `true` for the record of a web framework's session, in which the last request is meant to win.
+///
+/// It has a long random ID. Laravel's key in Redis has nothing else, but its value has the CSRF token.
+fn is_session(row: &Row) -> bool {
+    let name = &row.place.name;
+    let has_id = row
+        .all_cells()
+        .map(|cell| &cell.value)
+        .chain([name])
+        .any(|text| pattern!(r"(?:^|[:_.\s-])[\w-]{24,128}$").is_match(text) && pattern(text) != *text);
+    let is_named =
+        pattern!("(?i)sess").is_match(name) || row.cells.iter().any(|cell| cell.value.contains("\"_token"));
+    has_id && is_named
+}
+
+/// Returns the row and the column of each masked number or encoded value that one serial run leaves and the next
+/// replaces.
+fn masked_values(profile: &Profile) -> impl Iterator<Item = (&Row, &String)> {
     let (normaliser, first_run, second_run) = (&profile.normaliser, &profile.traces[0], &profile.traces[1]);
     // Each holder is meant to overwrite a lock's values, such as a process ID.
     let is_lock = |row: &Row| second_run.locks().flat_map(|lock| &lock.row).any(|own| own.place == row.place);
@@ -49,12 +58,11 @@ fn masked_values(profile: &Profile, is_number: bool) -> impl Iterator<Item = (&R
             let without_noise = masked.as_ref()?.value(column)?;
             // The digits of times, identifiers and encoded data are no amounts.
             let without_times_and_ids = normaliser.mask.text(value);
-            let hides_number = is_readable(value)
-                && words_of(&without_times_and_ids).any(|word| {
+            let hides_amount = !is_readable(value)
+                || words_of(&without_times_and_ids).any(|word| {
                     word.parse::<u64>().is_ok() && words_of(without_noise).all(|kept| kept != word)
                 });
-            let is_wanted = if is_number { hides_number } else { !is_readable(value) };
-            (without_noise.contains(VARIES) && is_wanted && new?.value(column) != Some(value))
+            (without_noise.contains(VARIES) && hides_amount && new?.value(column) != Some(value))
                 .then_some((old, column))
         })
     })

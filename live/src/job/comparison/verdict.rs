@@ -4,7 +4,8 @@
 //! The parent module calls [`Classifier::compare`] for each candidate order. The trial passes at once if one
 //! of them agrees with it in three respects ([`Classifier::pass`]):
 //!
-//! - **Data.** The normalised rows, keys, messages and calls are equal.
+//! - **Data.** The normalised rows, keys, messages and calls are equal, the same keys expire, and the files
+//!   and responses raise no doubt.
 //! - **Writes.** Each write is made by at least as many instances in the order as in the trial.
 //! - **Successes.** At least as many instances succeed in the order.
 //!
@@ -17,10 +18,11 @@
 //!
 //! Names such as `double_spend` are the jobs in `tests/jobs/VERDICTS.tsv` that show a case.
 
-use fencepost_scenarios::internal::job::{Difference, Harm, Job};
+use fencepost_scenarios::internal::job::{Allowance, Difference, Harm, Job};
 use fencepost_scenarios::storage::Storage;
 
 use super::difference::{differences, excess};
+use super::leftovers::Leftovers;
 use super::links::WrongLinks;
 use super::participation::{Participation, TrialInstance, writes};
 use super::profile::Profile;
@@ -77,15 +79,22 @@ pub(crate) enum Ambiguity {
     SecondRandomValue,
     /// One program has run between two writes of the other, which may be independent items.
     PendingWork,
-    /// An instance has overwritten this masked number after a stale read of it.
+    /// An instance has overwritten this masked number or encoded value after a stale read of it.
     MaskedOverwrite(String),
+    /// This file has a line more often than any serial run writes it.
+    RepeatedInFile(String),
+    /// This file lacks a change that the serial run makes.
+    MissingFromFile(String),
+    /// Two instances have done the same work, and each has answered as only one does in a serial run.
+    RepeatedAnswer,
 }
 
 impl Ambiguity {
     /// Returns `true` if the user's checks can settle the ambiguity. They see only the stored data, so they
-    /// cannot if it may concern a call or a message.
+    /// cannot if it may concern a call, a message, a file or a response.
     pub(crate) fn can_be_checked(&self, differences: &[Difference]) -> bool {
-        *self != Ambiguity::SecondRandomValue
+        use Ambiguity::{MissingFromFile, RepeatedAnswer, RepeatedInFile, SecondRandomValue};
+        !matches!(self, SecondRandomValue | RepeatedInFile(_) | MissingFromFile(_) | RepeatedAnswer)
             && differences
                 .iter()
                 .all(|difference| difference.is_stored() || difference.harm == Harm::Unrefused)
@@ -119,6 +128,10 @@ pub(crate) struct Comparison {
     benign_rule: Option<Rule>,
     /// Whether the data is equal, or differs only in a way that is certainly harmless.
     pub(crate) is_equal: bool,
+    /// Whether the only differences are in which keys expire.
+    has_only_wrong_lifetimes: bool,
+    /// The sign of a race in the files or the responses, if the data is equal.
+    leftover_doubt: Option<Ambiguity>,
     /// Whether some write is made by fewer instances in the order than in the trial.
     lacks_writes: bool,
     /// The way in which the trial's instances have shared the writes of the order.
@@ -159,7 +172,7 @@ impl<'c> Classifier<'c> {
             profile,
         ) {
             // With `--allow skipped-work`, an instance whose write had no effect may be omitted.
-            Participation::Indeterminate if job.allows_skipped_work => {
+            Participation::Indeterminate if job.allows(Allowance::SkippedWork) => {
                 TrialInstance { program, participation: Participation::Optional }
             }
             participation => TrialInstance { program, participation },
@@ -282,13 +295,21 @@ impl<'c> Classifier<'c> {
         // apply.
         let benign_rule = if is_equal { None } else { mismatch.benign_rule() }
             .filter(|rule| rule.is_certain() || self.job.selected.is_empty());
-        let is_equal = is_equal || benign_rule.is_some_and(Rule::is_certain);
+        let has_equal_values = is_equal || benign_rule.is_some_and(Rule::is_certain);
+        let wrong_lifetimes = match has_equal_values {
+            true => profile.normaliser.wrong_lifetimes([&self.record.state, state], &self.clock_advance),
+            false => Vec::new(),
+        };
+        let has_only_wrong_lifetimes = !wrong_lifetimes.is_empty();
+        let is_equal = has_equal_values && !has_only_wrong_lifetimes;
         Comparison {
+            leftover_doubt: is_equal.then(|| self.leftover_doubt(&order, work_split, serial_runs)).flatten(),
             order,
             omitted,
-            differences,
-            benign_rule,
+            differences: if has_only_wrong_lifetimes { wrong_lifetimes } else { differences },
+            benign_rule: benign_rule.filter(|_| !has_only_wrong_lifetimes),
             is_equal,
+            has_only_wrong_lifetimes,
             lacks_writes,
             work_split,
             repeats_differing_write,
@@ -297,11 +318,36 @@ impl<'c> Classifier<'c> {
         }
     }
 
+    /// Compares the trial's files and responses with those of an order that has the same data.
+    fn leftover_doubt(
+        &self,
+        order: &Order,
+        work_split: WorkSplit,
+        serial_runs: &SerialRuns,
+    ) -> Option<Ambiguity> {
+        let is_comparable = |other: &Order| {
+            other.programs.len() <= self.earlier + self.instances.len()
+                && (other.clock_advance.is_none() || self.trial.notes.clock_advance.is_some())
+                && (&other.recovery, other.next_run) == (&order.recovery, order.next_run)
+        };
+        let comparable = serial_runs.iter().filter(|(other, _)| is_comparable(other));
+        let leftovers = Leftovers {
+            masks: &self.profile.normaliser.leftovers,
+            selection: &self.profile.normaliser.selection,
+            actual: &self.record.state,
+            expected: &serial_runs[order].state,
+            comparable: comparable.map(|(_, run)| &run.state).collect(),
+            work_split,
+        };
+        leftovers.doubt(self.job.allows(Allowance::RepeatedWork))
+    }
+
     /// Returns a passing verdict if an order agrees with the trial in data, writes and successes, and omits
     /// only optional instances. Otherwise returns `None`.
     pub(crate) fn pass(&self, comparison: &Comparison) -> Option<TrialVerdict> {
         let agrees = comparison.is_equal
             && comparison.links.differences.is_empty()
+            && comparison.leftover_doubt.is_none()
             && !comparison.lacks_writes
             && comparison.successes >= self.successes(Participation::Indeterminate);
         let omits_success =
@@ -324,11 +370,23 @@ impl<'c> Classifier<'c> {
         // 1. The data is right, so the trial has too many writes or successes. The order with the most
         //    successes gives the job the benefit of the doubt.
         let with_equal_data = admissible.iter().filter(|comparison| comparison.is_equal);
-        let rank = |comparison: &Comparison| (comparison.successes, comparison.links.differences.is_empty());
+        let rank = |comparison: &Comparison| {
+            (
+                comparison.successes,
+                comparison.links.differences.is_empty(),
+                comparison.leftover_doubt.is_none(),
+            )
+        };
         if let Some(equal) = with_equal_data.max_by_key(|comparison| rank(comparison)) {
-            return match self.classify_equal(equal, &admissible, serial_runs) {
+            let verdict = match self.classify_equal(equal, &admissible, serial_runs) {
                 violation @ TrialVerdict::Violation(_) => violation,
                 milder => self.classify_links(equal).unwrap_or(milder),
+            };
+            return match (verdict, &equal.leftover_doubt) {
+                (TrialVerdict::Serializable(_), Some(doubt)) => {
+                    TrialVerdict::Inconclusive(doubt.clone(), Vec::new())
+                }
+                (verdict, _) => verdict,
             };
         }
         let has_error = self.has_failed_on_error();
@@ -377,6 +435,7 @@ impl<'c> Classifier<'c> {
         admissible.iter().copied().min_by_key(|comparison| {
             let first_program = comparison.order.programs.get(self.earlier);
             (
+                !comparison.has_only_wrong_lifetimes,
                 // An order without one of the trial's writes would show that write as the damage.
                 comparison.lacks_writes,
                 // A reader expects the result of the program that finished first to stand.
@@ -437,7 +496,7 @@ impl<'c> Classifier<'c> {
         }
         // Two different programs wrote, and one write replaced the other. The last write may be meant to win.
         if let Some(reversed) = replaced_rival(equal, others, self.earlier)
-            && !self.job.allows_skipped_work
+            && !self.job.allows(Allowance::SkippedWork)
         {
             return TrialVerdict::Inconclusive(Ambiguity::SkippedWork, reversed.differences.clone());
         }
@@ -451,7 +510,7 @@ impl<'c> Classifier<'c> {
         let WrongLinks { differences, is_regrouped } = &equal.links;
         let differences = Some(differences.clone()).filter(|differences| !differences.is_empty())?;
         Some(match equal.work_split {
-            WorkSplit::Repeated if self.job.allows_repeated_work => return None,
+            WorkSplit::Repeated if self.job.allows(Allowance::RepeatedWork) => return None,
             // Each instance has created a value of its own (`own_secret`, `mailed_secret`).
             WorkSplit::Repeated => TrialVerdict::Inconclusive(Ambiguity::SecondRandomValue, differences),
             // Instances of one program may only have taken each other's items.
@@ -487,14 +546,14 @@ impl<'c> Classifier<'c> {
         match (work_split, has_done_all) {
             // The extra success is that of an instance with only some of its writes, and a write was
             // repeated.
-            (WorkSplit::Repeated, false) if !self.job.allows_repeated_work => {
+            (WorkSplit::Repeated, false) if !self.job.allows(Allowance::RepeatedWork) => {
                 TrialVerdict::Inconclusive(Ambiguity::RepeatedWork, differences)
             }
             // That instance's write had no effect, which it may have noticed and accepted (`reused_code`).
             (_, false) => TrialVerdict::Inconclusive(Ambiguity::SkippedWork, differences),
             // Each got only some of the items, and one may not have noticed that (`partial_booking`). This
             // precedes the next case, which would pass it.
-            (WorkSplit::Contested, _) if !self.job.allows_skipped_work => {
+            (WorkSplit::Contested, _) if !self.job.allows(Allowance::SkippedWork) => {
                 TrialVerdict::Inconclusive(Ambiguity::SkippedWork, differences)
             }
             // Two instances of one job shared a queue that the second serial run finds empty
@@ -513,7 +572,7 @@ impl<'c> Classifier<'c> {
     /// Returns the verdict on work that was done twice and left the data of once. Only the user knows whether
     /// that work is idempotent.
     fn repeated_work(&self, differences: Vec<Difference>) -> TrialVerdict {
-        match self.job.allows_repeated_work {
+        match self.job.allows(Allowance::RepeatedWork) {
             true => TrialVerdict::Serializable(Some(Caveat::Repeat)),
             false => TrialVerdict::Inconclusive(Ambiguity::RepeatedWork, differences),
         }

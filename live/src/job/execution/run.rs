@@ -7,10 +7,14 @@
 
 mod advance;
 mod completion;
+mod waits;
 
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use fencepost_logs::internal::pattern;
+use fencepost_scenarios::internal::shorten;
 
 use super::check::failed_check;
 use super::client::{ending_of, excerpt_of};
@@ -20,12 +24,14 @@ use super::testbed::Testbed;
 use crate::Error;
 use crate::job::comparison::normaliser::Normaliser;
 use crate::job::comparison::profile::SoloBehaviour;
-use crate::job::record::exchange::{Exchange, RequestId};
+use crate::job::guard::without_views;
+use crate::job::record::exchange::{Exchange, RequestId, Server};
 use crate::job::record::serial::ClockAdvance;
 use crate::job::record::state::State;
 use crate::job::record::{A, Ending, Fault, Participant, Program, Record, TimedFault, Timestamp, Wait, now};
 use crate::job::servers::gate::{CLIENTS, Gate};
 use crate::process::{self, poll};
+use crate::wire::http::Parsed;
 
 /// The margin by which a service must stay quiet before its work in the background counts as done.
 pub(crate) const QUIET: Duration = Duration::from_secs(1);
@@ -36,6 +42,9 @@ pub(crate) const STUCK_AFTER: Duration = Duration::from_secs(2);
 /// The number of further readings of the data while a table stays locked after a run. The server may not yet
 /// have ended the session of a process that has exited.
 const LOCKED_RETRIES: usize = 10;
+
+/// The characters of a response that are compared.
+const ANSWER_WIDTH: usize = 16 << 10;
 
 /// The point up to which an instance runs.
 #[derive(Clone, Copy)]
@@ -80,6 +89,8 @@ struct Instance {
     /// The response to its request, if the program is a service.
     response: Option<PendingResponse>,
     ending: Option<(Ending, Timestamp)>,
+    /// Its response, or the last lines of its output that are no log entries, once it has succeeded.
+    answer: Vec<String>,
 }
 
 /// A serial or concurrent run in progress. Its instances are named by their indices, in the order of adding.
@@ -141,7 +152,14 @@ impl<'r, 'a> Run<'r, 'a> {
         // Two processes that run at once need different proxies. The last client is the spare for that.
         let is_taken = self.instances.iter().any(|other| other.client == side && other.ending.is_none());
         let client = if is_taken && !is_service { CLIENTS - 1 } else { side };
-        self.instances.push(Instance { program, client, host: None, response: None, ending: None });
+        self.instances.push(Instance {
+            program,
+            client,
+            host: None,
+            response: None,
+            ending: None,
+            answer: Vec::new(),
+        });
         self.instances.len() - 1
     }
 
@@ -187,6 +205,35 @@ impl<'r, 'a> Run<'r, 'a> {
         response
             .filter(|_| !ending_of(response).is_success())
             .map(|response| excerpt_of(response, self.testbed.secrets))
+    }
+
+    /// Records that an instance has ended by itself, unless that is known already.
+    fn record_ending(&mut self, index: usize, ending: Ending) {
+        if self.ending(index).is_some() {
+            return;
+        }
+        let time = now();
+        let is_log_entry = |line: &String| {
+            pattern!(r"\b(?:TRACE|DEBUG|INFO|NOTICE|WARN|WARNING)\b|^\W*(?:[\d/-]{8,10}[ T])?\d\d:\d\d:\d\d|\W(?:level|severity)\W")
+                .is_match(line)
+        };
+        self.instances[index].answer = match &self.instances[index].response {
+            _ if !ending.is_success() => Vec::new(),
+            Some(response) => Vec::from_iter(
+                response
+                    .get()
+                    .into_iter()
+                    .flatten()
+                    .map(|Parsed { start, text, .. }| format!("{start} {}", shorten(text, ANSWER_WIDTH))),
+            ),
+            None => self.output(index).into_iter().filter(|line| !is_log_entry(line)).collect(),
+        };
+        self.instances[index].ending = Some((ending, time));
+    }
+
+    /// Returns the number of exchanges of all instances.
+    pub(crate) fn request_count(&self) -> usize {
+        self.gate.log().exchanges.len()
     }
 
     /// Returns the exchanges of an instance, in the order of their arrival.
@@ -285,9 +332,15 @@ impl<'r, 'a> Run<'r, 'a> {
         Ok(state.map_err(process::Error::from)?)
     }
 
-    /// Reads the data when no instance is running, and runs the user's checks on it.
+    /// Reads the data and the leftovers when no instance is running, and runs the user's checks.
     pub(crate) fn checked_state(&mut self) -> Result<State, Error> {
-        let state = self.settled_state()?;
+        let mut state = self.settled_state()?;
+        self.testbed.workspace.changes(&mut |path, line, count| {
+            state.add_leftover(Server::Files, &path.to_string_lossy(), &without_views(line), count);
+        });
+        for line in self.instances.iter().flat_map(|instance| &instance.answer) {
+            state.add_leftover(Server::Caller, "", line, 1);
+        }
         Ok(State { failed_check: failed_check(self.testbed)?, ..state })
     }
 

@@ -47,6 +47,8 @@ pub(crate) fn run_serially(
 
 /// Runs programs one after the other until `is_enough` says so of the results so far, or until the data or
 /// the number of requests nears the limits of a run. The user's checks are not run.
+///
+/// A run that breaks a limit, as by hanging, is the last, and counts as killed.
 pub(crate) fn run_repeatedly(
     testbed: &mut Testbed<'_>,
     programs: &[Program],
@@ -62,7 +64,13 @@ pub(crate) fn run_repeatedly(
             run.start(index)?;
             run.start(early)?;
         }
-        run.complete(&[index])?;
+        let is_killed = match run.complete(&[index]) {
+            Err(Abort::Limit(..)) => true,
+            result => result.map(|()| false)?,
+        };
+        if is_killed {
+            run.kill(index);
+        }
         let state = run.settled_state()?;
         state.rows.learn_secrets(run.testbed.secrets);
         turns.push(SerialRun {
@@ -73,7 +81,10 @@ pub(crate) fn run_repeatedly(
         });
 
         let requests: usize = turns.iter().map(|turn| turn.exchanges.len()).sum();
-        if is_enough(&turns) || requests.max(turns[index].state.rows.iter().count()) > REPEATED_SIZE_MAX {
+        if is_killed
+            || is_enough(&turns)
+            || requests.max(turns[index].state.rows.iter().count()) > REPEATED_SIZE_MAX
+        {
             break;
         }
     }
@@ -166,8 +177,14 @@ fn observe(run: &mut Run<'_, '_>, index: usize) -> Result<BTreeMap<usize, [State
     let (mut observations, mut fingerprints) = (BTreeMap::new(), BTreeSet::new());
     // The state after one request serves as that before the next. It is `None` after an unobserved request.
     let mut state = Some(run.settled_state()?);
+    let hang_time = run.hang_time();
     while run.advance(index, Until::Next)? == Halt::Arrived {
         let Some(Exchange { id, .. }) = run.next_request(index) else { continue };
+        // The request repeats an earlier one, so the instance is polling and not merely slow.
+        if hang_time.is_some_and(|time| Instant::now() > time) && fingerprints.contains(&id.fingerprint) {
+            run.kill(index);
+            break;
+        }
         let is_observed = fingerprints.insert(id.fingerprint.clone()) || observations.len() < OBSERVED_MAX;
         let before = match state.take() {
             None if is_observed => run.state()?,

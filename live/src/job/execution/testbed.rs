@@ -55,6 +55,8 @@ pub(crate) struct Pace {
     pub(crate) starts_together: bool,
     /// Whether each run needs a new service, because one that keeps running remembers data that is then reset.
     pub(crate) restarts_services: bool,
+    /// The time after which an instance that is still waiting counts as refused, at a limit where runs are known to hang.
+    pub(crate) hangs_after: Option<Duration>,
 }
 
 /// The environment in which instances run, and the knowledge about running them that outlasts one run.
@@ -64,7 +66,7 @@ pub(crate) struct Testbed<'a> {
     /// The running service of each client that has one. Declared before the servers, so that it ends first.
     services: [Option<Rc<Host>>; CLIENTS],
     pub(crate) servers: Servers,
-    workspace: Workspace<'a>,
+    pub(super) workspace: Workspace<'a>,
     pub(crate) mask: Mask,
     pub(crate) pace: Pace,
     /// Whether the job has notified a channel whose name is computed, so that its messages are unknown.
@@ -129,6 +131,7 @@ impl<'a> Testbed<'a> {
                 settles_after: [None; 2],
                 starts_together: true,
                 restarts_services: false,
+                hangs_after: None,
             },
             has_unknown_channel: false,
             first_responses: BTreeSet::new(),

@@ -33,6 +33,13 @@ use crate::job::runner::{Abort, Experiment};
 /// may back off before it tries again.
 const RETRY_TIMEOUT: Duration = STUCK_AFTER.saturating_mul(5);
 
+/// The time for which B is left waiting if another trial has the long wait. It outlasts a timeout of 10 s.
+const SHORT_WAIT: Duration = Duration::from_secs(11);
+/// The number of requests from which a waiting B is delayed between its attempts, and that delay. A tight loop would
+/// otherwise exceed the limit on the requests of a run.
+const UNTHROTTLED_REQUESTS: usize = 4_000;
+const POLL_DELAY: Duration = Duration::from_millis(100);
+
 /// A trial in progress.
 struct Script<'r, 'a> {
     run: Run<'r, 'a>,
@@ -316,9 +323,13 @@ impl Script<'_, '_> {
             .trace
             .shortest_lease()
             .map_or(Duration::MAX, |lease| lease * 2 / 3)
-            .min(self.run.testbed.job.max_wait);
+            .min(self.run.testbed.job.max_wait)
+            .min(if self.experiment.waits_long { Duration::MAX } else { SHORT_WAIT });
         self.run.extend_deadline(limit);
         while halt == Halt::Blocked(Wait::Lock) && paused.elapsed() < limit {
+            if self.run.request_count() > UNTHROTTLED_REQUESTS {
+                std::thread::sleep(POLL_DELAY);
+            }
             halt = self.run.advance(B, Until::End)?;
         }
         self.notes.waited = (halt == Halt::Blocked(Wait::Lock)).then_some(limit);

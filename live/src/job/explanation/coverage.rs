@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{JobAudit, Variety};
 
+use super::latent::latent_defects;
 use super::timeline::solo_timeline;
 use crate::job::comparison::participation::writes;
 use crate::job::comparison::profile::Profile;
@@ -35,6 +36,7 @@ pub(crate) fn describe_coverage(audit: &mut JobAudit, profile: &Profile, serial_
     if profile.traces.iter().any(|trace| trace.is_worker) {
         notes.push("The job never exits, so each run ended once the data had stopped changing.".to_owned());
     }
+    notes.extend(latent_defects(profile, serial_runs));
     notes.extend(unused.iter().map(|name| format!("--ignore {name} matches nothing that the job changes.")));
     // If a second, identical request makes fewer kinds of write, the service treats it as a duplicate. The
     // audit has then not raced two distinct requests.

@@ -11,10 +11,10 @@ use fencepost_scenarios::internal::job::{Condition, ConditionResult, Job, Settin
 use super::wording::flags_for;
 use crate::job::comparison::hold::Hold;
 use crate::job::comparison::profile::Profile;
+use crate::job::comparison::selection::exact_key;
 use crate::job::comparison::trace::Trace;
 use crate::job::record::ServerInfo;
 use crate::job::record::mask::pattern;
-use crate::job::record::state::{Cell, Row};
 
 /// The best chance to take over that skipped time has given a rival, from the worst to the best.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,6 +25,8 @@ pub(crate) enum TimeSkip {
     BehindRow,
     /// The rival was held back by something else, which an expiry could have ended.
     AtLock,
+    /// The rival was held back by a lock whose stored time it had read.
+    AtStoredTime,
 }
 
 /// Returns an inconclusive result without any schedule.
@@ -58,14 +60,9 @@ pub(crate) fn without_trials(
 fn without_lease(profile: &Profile, server_info: &ServerInfo, skip: TimeSkip) -> ConditionResult {
     let locks: Vec<_> = profile.traces.iter().flat_map(Trace::locks).collect();
     let mut untimed = locks.iter().filter(|lock| !lock.is_timed() && !lock.is_of_session());
-    // Only the lock's own values count. A row of data that also serves as a lock may have other dates.
-    let has_unread_date = |lock: &&&Hold| {
-        lock.row.iter().flat_map(Row::all_cells).any(|Cell { column, value }| {
-            (lock.is_created || lock.volatile.contains(column))
-                && profile.normaliser.mask.has_unread_date(value)
-        })
-    };
-    if let Some(Hold { name, .. }) = untimed.clone().find(has_unread_date) {
+    if let Some(Hold { name, .. }) =
+        untimed.clone().find(|lock| lock.has_unread_date(&profile.normaliser.mask))
+    {
         let reason = format!(
             "The lock ({name}) seems to hold a time in a format that the audit cannot move. If it never expires, add --allow expiry."
         );
@@ -84,6 +81,12 @@ fn without_lease(profile: &Profile, server_info: &ServerInfo, skip: TimeSkip) ->
     if is_used_by(profile.traces[0].program) != is_used_by(profile.traces[1].program) {
         let reason = "Only one of the two programs uses the lock. To test its lease, audit that program without a rival.";
         return ConditionResult::not_tested(Condition::Expiry, reason);
+    }
+    if skip == TimeSkip::AtStoredTime {
+        let reason = "The job reads the time in its lock, but no instance took over when that was moved back by eight days. \
+                      Shorten the lease for the audit, or name the program that frees old locks with --rival. If the lock \
+                      never expires, add --allow expiry.";
+        return inconclusive(Condition::Expiry, reason);
     }
     let reason = match untimed.next() {
         _ if skip == TimeSkip::BehindRow => {
@@ -118,11 +121,11 @@ pub(crate) fn unaccounted(job: &Job, profile: &Profile, server_info: &ServerInfo
         .iter()
         .flat_map(|trace| &trace.holds)
         .filter(|hold| profile.is_short_lived(hold) && !hold.blocks_rival);
-    let keys: Vec<_> = holds.map(|hold| pattern(&hold.name).replace('#', "*")).collect();
+    let keys: Vec<_> = holds.map(|hold| pattern(&hold.name).replace('#', "<id>")).collect();
     if !job.checks.is_empty() {
         None
     } else if let Some(key) = keys.first() {
-        let flags = flags_for(Setting::Ignore, keys.iter());
+        let flags = flags_for(Setting::Ignore, keys.iter().map(|key| exact_key(key)));
         Some(format!(
             "No race was found, but {key} expires too soon to be compared. Give it a longer lifetime, or add {flags}."
         ))

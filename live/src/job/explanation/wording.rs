@@ -6,11 +6,11 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_logs::internal::pattern;
 use fencepost_scenarios::internal::job::{Difference, Setting, arguments};
 use fencepost_scenarios::internal::quoted;
 
 use crate::job::comparison::rules::Rule;
+use crate::job::comparison::selection::{exact_file, exact_name_of, exact_place_of};
 use crate::job::comparison::verdict::Ambiguity;
 
 /// The most flags that one message suggests. A run can differ in any number of keys, and the message must
@@ -30,20 +30,34 @@ pub(crate) fn explain_ambiguity(ambiguity: &Ambiguity, differences: &[Difference
         Ambiguity::PossiblyBenign(Rule::Overtaken) => format!(
             "B did a later item before A did its own, and the data depends on that order. If that is harmless, add {}. \
              If it matters, add {}.",
-            flags_for(Setting::Ignore, differences.iter().map(|difference| &difference.name)),
-            flags_for(Setting::Only, differences.iter().map(|difference| &difference.place)),
+            flags_for(Setting::Ignore, differences.iter().map(exact_name_of)),
+            flags_for(Setting::Only, differences.iter().map(exact_place_of)),
         ),
         Ambiguity::PossiblyBenign(rule) => format!(
             "The data differs only in that {}. If that is harmless, add {}. If it matters, add {}.",
             symptom(*rule),
-            flags_for(Setting::Ignore, differences.iter().map(|difference| &difference.name)),
-            flags_for(Setting::Only, differences.iter().map(|difference| &difference.name)),
+            flags_for(Setting::Ignore, differences.iter().map(exact_name_of)),
+            flags_for(Setting::Only, differences.iter().map(exact_name_of)),
         ),
         Ambiguity::MaskedOverwrite(name) => format!(
             "An instance read {name}, and overwrote it after the other had changed it. That value differs between serial runs, so \
              a lost update would not show. If the last write may win, add {}.",
             flags_for(Setting::Ignore, [name].into_iter()),
         ),
+        Ambiguity::RepeatedInFile(name) => format!(
+            "The data is right, but {name} gets a line more often than in any serial run, so some work may have been done \
+             twice. If that file is a log or a cache, add {}.",
+            flags_for(Setting::Ignore, [exact_file(name)].into_iter()),
+        ),
+        Ambiguity::MissingFromFile(name) => format!(
+            "The data is right, but {name} lacks a change that a serial run makes, so an update may be lost there. If that \
+             file is a log or a cache, add {}.",
+            flags_for(Setting::Ignore, [exact_file(name)].into_iter()),
+        ),
+        Ambiguity::RepeatedAnswer => "Two instances did the same piece of work, and each gave the response or the output that only \
+                                  one gives in a serial run. If that grants something twice, it is a race. If not, add \
+                                  --allow repeated-work."
+            .to_owned(),
         Ambiguity::SecondRandomValue => "Two instances did the same piece of work, and each used a random value of its own where serial \
                                      runs share one. Store the value only if there is none, and use the stored one. If the difference \
                                      is harmless, add --allow repeated-work."
@@ -82,14 +96,10 @@ pub(crate) fn symptom(rule: Rule) -> &'static str {
     }
 }
 
-/// Returns a flag for each of the first few names, such as `--ignore accounts.balance`. The flags are matched
-/// against real names, so a masked part such as `<uuid>` becomes `*`.
-pub(crate) fn flags_for<'n>(setting: Setting, names: impl Iterator<Item = &'n String>) -> String {
-    let distinct_names: BTreeSet<_> = names.collect();
-    let settings: Vec<_> = distinct_names
-        .into_iter()
-        .take(FLAGS_MAX)
-        .map(|name| (setting, pattern!("<[^>]*>").replace_all(name, "*").into_owned()))
-        .collect();
+/// Returns a flag for each of the first few names, such as `--ignore 'column accounts.balance'`. They must be
+/// the exact names that `selection` gives, because a plain one could also match the job's real data.
+pub(crate) fn flags_for(setting: Setting, names: impl Iterator<Item = impl Into<String>>) -> String {
+    let distinct_names: BTreeSet<String> = names.map(Into::into).collect();
+    let settings: Vec<_> = distinct_names.into_iter().take(FLAGS_MAX).map(|name| (setting, name)).collect();
     arguments(None, &settings, quoted)
 }

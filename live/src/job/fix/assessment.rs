@@ -2,7 +2,7 @@
 
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{Condition, ConditionResult, FixStatus, JobAudit};
+use fencepost_scenarios::internal::job::{Allowance, Condition, ConditionResult, FixStatus, JobAudit};
 
 use super::candidates::repeats_only;
 use super::second_item::SecondItem;
@@ -87,6 +87,9 @@ impl Assessment {
         let damage = match differences.first() {
             Some(first) if repeats_only(differences) => format!("{} is sent twice", first.place),
             Some(first) => format!("{} is wrong", first.name),
+            None if finding.as_ref().is_some_and(|finding| finding.defect == Some(Allowance::Deadlock)) => {
+                "an instance dies of a deadlock".to_owned()
+            }
             None => "the job fails".to_owned(),
         };
         let is_equal = finding.as_ref().is_some_and(|finding| finding.schedule.is_equal);

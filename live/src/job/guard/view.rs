@@ -2,7 +2,7 @@
 //!
 //! A view is a temporary directory that mirrors the whole file system. The job's directory is copied. Everything
 //! else is a symbolic link to the original, as are large dependencies, so relative paths still lead to the same
-//! contents. `changes` has a link replaced by a copy just before the job writes through it.
+//! contents. `files` has a link replaced by a copy just before the job writes through it.
 //!
 //! ```text
 //! VIEW/usr                       -> /usr
@@ -15,6 +15,7 @@
 //!
 //! A mount would keep the paths as they are, but needs a user namespace, which Docker and Ubuntu deny by default.
 
+mod changes;
 mod disk;
 #[cfg(test)]
 #[cfg(unix)]
@@ -30,6 +31,7 @@ use std::time::SystemTime;
 use regex::Regex;
 
 use crate::process::{Directory, lock, os};
+pub(super) use changes::LineVisitor;
 use disk::Disk;
 pub(super) use disk::remove;
 use tree::Budget;
@@ -149,6 +151,14 @@ impl View {
             *state = State { saved, matched_at: SystemTime::now() };
         }
         Ok(state.saved.clone())
+    }
+
+    /// Visits the lines that have changed since the contents were saved. `directory` is the job's.
+    pub(super) fn changes(&self, directory: &Path, visit: LineVisitor<'_>) {
+        let state = &*lock(&self.state);
+        if self.is_written.load(Ordering::Relaxed) {
+            self.disk(state).changes(self.root(), Some(&state.saved), &self.path_of(directory), visit);
+        }
     }
 
     /// Returns to the saved contents. Caches stay as they are, or each run would compile the job again.

@@ -10,7 +10,7 @@ use fencepost_logs::internal::pattern;
 use fencepost_scenarios::internal::job::Job;
 
 use super::Guard;
-use super::view::{self, Node, View};
+use super::view::{self, LineVisitor, Node, View};
 use crate::adapter::shell;
 use crate::process::{Context, Directory, Result, lock};
 
@@ -110,6 +110,11 @@ impl<'a> Workspace<'a> {
     pub(crate) fn restore(&self) -> Result<()> {
         lock(&self.guard.shared.files).remove_created(false).context("remove the job's temporary files")?;
         self.view.restore(&self.guard.originals.directory).context("restore the job's files")
+    }
+
+    /// Visits the lines in which the files differ from the prepared ones, except in logs and caches.
+    pub(crate) fn changes(&self, visit: LineVisitor<'_>) {
+        self.view.changes(&self.guard.originals.directory, visit);
     }
 
     /// Returns a shell command that runs in this view.

@@ -46,6 +46,10 @@ pub(crate) enum Server {
     RedisChannels,
     /// The channels of `NOTIFY`.
     PostgresChannels,
+    /// The job's own files. Like the next, this occurs only in [`State::leftovers`](super::state::State::leftovers).
+    Files,
+    /// The receiver of a service's responses, or of a command's output.
+    Caller,
 }
 
 impl Server {
@@ -72,7 +76,7 @@ impl Server {
             Server::Redis | Server::RedisChannels => Storage::Redis,
             Server::Postgres | Server::PostgresChannels => Storage::Postgres,
             Server::Mysql => Storage::Mysql,
-            Server::Http => Storage::Http,
+            Server::Http | Server::Files | Server::Caller => Storage::Http,
         }
     }
 }

@@ -23,6 +23,9 @@ pub(crate) struct ClockAdvance {
     pub(crate) length: Duration,
     /// The tables, and the patterns of the keys, in which a stored time says when a lease ends.
     pub(crate) places: BTreeSet<Place>,
+    /// The part of `length` that passes only for those stored times, and not for the lifetimes of keys.
+    #[serde(default, skip_serializing_if = "Duration::is_zero")]
+    pub(crate) spared: Duration,
 }
 
 /// A serial order of instances.
@@ -69,12 +72,18 @@ impl Order {
 }
 
 impl ClockAdvance {
+    /// Returns the time by which the lifetimes of keys shrink.
+    pub(crate) fn for_keys(&self) -> Duration {
+        self.length - self.spared
+    }
+
     /// Returns all the time that a run skips. With a recovery, the same advance is made once for the fault
     /// and once before each of the [`RECOVERY_RUNS`].
     pub(crate) fn total(pause: Option<&ClockAdvance>, recovery: Option<&ClockAdvance>) -> ClockAdvance {
         match recovery {
-            Some(clock_advance) => {
-                ClockAdvance { length: clock_advance.length * (RECOVERY_RUNS + 1), ..clock_advance.clone() }
+            Some(ClockAdvance { length, places, spared }) => {
+                let [length, spared] = [length, spared].map(|time| *time * (RECOVERY_RUNS + 1));
+                ClockAdvance { length, places: places.clone(), spared }
             }
             None => pause.cloned().unwrap_or_default(),
         }

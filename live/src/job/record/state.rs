@@ -136,6 +136,10 @@ impl Rows {
         self.counts.iter().map(|(row, count)| (row, *count))
     }
 
+    fn is_empty(&self) -> bool {
+        self.counts.is_empty()
+    }
+
     /// Returns the number of rows that were added, less those that were removed.
     pub(crate) fn growth(&self) -> i64 {
         self.counts.values().sum()
@@ -233,9 +237,22 @@ pub(crate) struct State {
     /// The remaining time of each Redis key or field that expires.
     pub(crate) lifetimes: BTreeMap<String, Duration>,
     pub(crate) session_locks: Vec<SessionLock>,
+    /// The lines that the run has added to its files or removed from them, and its responses or the lines of its
+    /// output. They are read only once the instances have ended.
+    #[serde(default, skip_serializing_if = "Rows::is_empty")]
+    pub(crate) leftovers: Rows,
+    /// The method and the path of each call that has repeated an idempotency key with another body.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) reused_keys: BTreeSet<String>,
 }
 
 impl State {
+    /// Adds copies of a line to the leftovers, or with a negative `count` removes them.
+    pub(crate) fn add_leftover(&mut self, server: Server, name: &str, line: &str, count: i64) {
+        let (place, key) = (Place { server, name: name.to_owned() }, vec![Cell::new("line", line)]);
+        self.leftovers.add(Row { place, key, cells: Vec::new() }, count);
+    }
+
     /// Adds a call or a message.
     pub(crate) fn add_sent(&mut self, server: Server, name: String, body: &str) {
         let key = vec![Cell::new("body", body)];

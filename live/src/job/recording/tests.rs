@@ -1,9 +1,11 @@
 //! Runs the search on the recordings of the known jobs, and checks the verdicts against
 //! `tests/jobs/VERDICTS.tsv`. `CONTRIBUTING.md` says how to record them again.
 
+use std::error::Error;
 use std::fs::{self, File};
 use std::io::Read;
 
+use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{ConditionResult, JobAudit, Schedule, Setting};
 use flate2::read::GzDecoder;
@@ -38,6 +40,11 @@ fn known_job(name: &str) -> KnownJob {
 
 /// Replays a job's recording. Returns the audit, with the candidates for a fix as if none had been tried.
 fn judged(job: &KnownJob, prunes: bool, only: Option<Schedule>) -> JobAudit {
+    replayed(job, prunes, only).unwrap_or_else(|error| panic!("{}: {error}", job.name))
+}
+
+/// Like [`judged`], but fails if the recording is missing or lacks a run.
+fn replayed(job: &KnownJob, prunes: bool, only: Option<Schedule>) -> Result<JobAudit, Box<dyn Error>> {
     use Setting::{Allow, Check, Ignore, Only, Require, Rival};
     let (mut audit, mut json) = (JobAudit::untested(&Default::default(), only), String::new());
     for (name, value) in job.flags.iter().filter_map(|flag| flag.split_once('=')) {
@@ -49,13 +56,11 @@ fn judged(job: &KnownJob, prunes: bool, only: Option<Schedule>) -> JobAudit {
             audit.job.set(setting, value).unwrap();
         }
     }
-    GzDecoder::new(File::open(format!("{JOBS}/recordings/{}.json.gz", job.name)).unwrap())
-        .read_to_string(&mut json)
-        .unwrap();
+    GzDecoder::new(File::open(format!("{JOBS}/recordings/{}.json.gz", job.name))?)
+        .read_to_string(&mut json)?;
     let mut recording: Recording<'_> = serde_json::from_str(&json).unwrap();
     let scope = if prunes { Scope::Pruned } else { Scope::Exhaustive };
-    let search_result = run_search(&mut recording, &mut audit, scope, &|_, _| {})
-        .unwrap_or_else(|error| panic!("{}: {error}", job.name));
+    let search_result = run_search(&mut recording, &mut audit, scope, &|_, _| {})?;
     if let Some((finding, search_result)) =
         audit.failure().and_then(|result| result.finding.as_ref()).zip(search_result)
     {
@@ -64,15 +69,15 @@ fn judged(job: &KnownJob, prunes: bool, only: Option<Schedule>) -> JobAudit {
             .map(|candidate| candidate.fix)
             .collect();
     }
-    audit
+    Ok(audit)
 }
 
 /// Returns an audit's verdict in the form of [`KnownJob::verdict`], without its hyphens.
 fn verdict(audit: &JobAudit) -> String {
     let mut words = vec![audit.exit().code().to_string()];
-    for ConditionResult { condition, status, finding, .. } in &audit.results {
+    for result @ ConditionResult { condition, status, finding, .. } in &audit.results {
         if matches!(status, Status::Failed | Status::Inconclusive)
-            && (!condition.is_caution() || audit.job.required.contains(condition))
+            && (!condition.is_caution() || audit.exit_of(result) != Exit::AsExpected)
         {
             words.push(condition.name().replace('-', ""));
             let mistakes = finding.iter().flat_map(|finding| &finding.mistake);
@@ -88,7 +93,13 @@ fn verdict(audit: &JobAudit) -> String {
 fn known_jobs_get_their_verdicts_with_and_without_pruning() {
     let (mut wrong, mut saved_runs) = (Vec::new(), 0);
     for job in known_jobs() {
-        let [pruned, full] = [true, false].map(|prunes| judged(&job, prunes, None));
+        let [pruned, full] = match [true, false].map(|prunes| replayed(&job, prunes, None)) {
+            [Ok(pruned), Ok(full)] => [pruned, full],
+            [Err(error), _] | [_, Err(error)] => {
+                wrong.push(format!("{}: {error}", job.name));
+                continue;
+            }
+        };
         let statuses =
             |audit: &JobAudit| audit.results.iter().map(|result| result.status).collect::<Vec<_>>();
         if [&pruned, &full].iter().any(|audit| verdict(audit) != job.verdict.replace('-', ""))
@@ -131,6 +142,12 @@ fn a_result_says_what_it_rests_on() {
         ("brief_damage", "expires too soon to show"),
         ("crashing_rival", "The rival fails in every schedule"),
         ("masked_total", "overwrote it after the other had changed it"),
+        ("encoded_cart", "overwrote it after the other had changed it"),
+        ("lifetime_lost", "actual: \"permanent\", expected: \"set to expire\""),
+        ("leftover_append", "payouts.csv gets a line more often"),
+        ("leftover_count", "count.txt lacks a change"),
+        ("leftover_admit", "the output that only one gives"),
+        ("lease_of_weeks", "moved back by eight days"),
         ("host_lock", "Errors, status: NotTested"),
         ("follow_up", "after one more run of the consumer"),
         ("wrong_link", "linked to orders.id (customer = ben)"),
@@ -143,11 +160,44 @@ fn a_result_says_what_it_rests_on() {
         ("cache_metrics", "may be metrics"),
         ("all_masked", "Nothing is left to compare"),
         ("check_unfit", "`exit 3` exits with 3"),
-        ("fleeting_key", "--ignore quota"),
+        ("get_or_create", "switches: Turns([1, 2, 0])"),
+        ("futile_unlock", "frees nothing, because another connection holds the lock"),
+        ("wrong_owner", "leaves the lock (lock) in place"),
+        ("traced_call_retried", "repeats an idempotency key with a different body"),
+        ("status_hash", "--ignore 'field status mails'"),
+        ("fleeting_key", "--ignore 'key quota'"),
     ] {
         let audit = format!("{:?}", judged(&known_job(name), true, None));
         assert!(audit.contains(expected), "{name}: {audit}");
     }
+}
+
+#[test]
+fn a_deadlock_or_a_permanent_lock_decides_the_exit_code_unless_it_is_allowed() {
+    for (name, allowance, expected) in [
+        ("deadlock", "deadlock", Exit::Safety),
+        ("late_expiry", "stuck-lock", Exit::Liveness),
+        ("waiter_extends", "stuck-lock", Exit::Liveness),
+        // A duplicate key and an effect that a kill drops stay cautions.
+        ("next_position", "deadlock", Exit::AsExpected),
+        ("marker_killed", "stuck-lock", Exit::AsExpected),
+    ] {
+        let mut audit = judged(&known_job(name), true, None);
+        audit.job.required.clear();
+        assert_eq!(audit.exit(), expected, "{name}");
+        audit.job.set(Setting::Allow, allowance).unwrap();
+        assert_eq!(audit.exit(), Exit::AsExpected, "{name}");
+    }
+}
+
+#[test]
+fn only_a_release_that_frees_nothing_is_noted() {
+    let has_note = |job: &KnownJob| {
+        replayed(job, true, None)
+            .is_ok_and(|audit| audit.notes.iter().any(|note| note.starts_with("A release")))
+    };
+    let noted = Vec::from_iter(known_jobs().into_iter().filter(has_note).map(|job| job.name));
+    assert_eq!(noted, ["futile_unlock", "wrong_owner"]);
 }
 
 #[test]

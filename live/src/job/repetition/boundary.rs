@@ -12,11 +12,15 @@
 
 use std::collections::BTreeSet;
 
+use fencepost_logs::internal::pattern;
+
 use crate::job::comparison::normaliser::Normaliser;
+use crate::job::comparison::stale_read::SharedRead;
 use crate::job::record::Ending;
 use crate::job::record::exchange::{Exchange, words_of};
+use crate::job::record::mask::without_times;
 use crate::job::record::serial::{ClockAdvance, SerialRun};
-use crate::job::record::state::Rows;
+use crate::job::record::state::{Cell, Place, Rows};
 use crate::wire::Answer;
 
 /// The most serial runs. They reach a limit of 20.
@@ -106,47 +110,61 @@ impl<'s> Series<'s> {
         earlier_runs
     }
 
-    /// Returns the values that the job reads and that its runs were still moving in one direction when the
-    /// series was cut off, such as "accounts.balance" or "the number of rows in projects".
-    pub(super) fn moving_values(&self) -> BTreeSet<String> {
-        let mut names = BTreeSet::new();
-        let Some(start) = self
-            .runs
-            .len()
-            .checked_sub(2)
-            .filter(|start| !self.is_idle(start + 1) || self.period > 1 && !self.is_idle(*start))
-        else {
-            return names;
+    /// Returns the name of a value that one of the `shared` reads has seen stale, and that the runs were still changing
+    /// when the series was cut off, such as "accounts.balance" or "the number of rows in projects".
+    pub(super) fn moving_value(&self, shared: &BTreeSet<SharedRead>) -> Option<String> {
+        let mut change = Rows::default();
+        let latest = self.changes.iter().rev().take(2);
+        latest.flat_map(Rows::iter).for_each(|(row, count)| change.add(row.clone(), count));
+        let stale_value = |shared: &SharedRead, [earlier, run]: [&SerialRun; 2]| {
+            let read = run.exchanges.iter().rfind(|sent| sent.id.fingerprint == shared.fingerprint)?;
+            let before = earlier.exchanges.iter().find(|sent| sent.id == read.id)?;
+            let has_moved = without_times(&before.response) != without_times(&read.response);
+            // A query such as `SELECT count(*) < 100` has the same response until the limit.
+            let is_compared = shared.overlaps && pattern!(r"[^<-]>|<[^>]").is_match(&shared.fingerprint);
+            let writes =
+                run.exchanges.iter().filter(|sent| shared.later_writes.contains(&sent.id.fingerprint));
+            let mut places = change.places().into_iter().filter(|_| has_moved || is_compared);
+            places.find_map(|place| {
+                unguarded_value(&change.within(place), place, read, writes.clone(), has_moved)
+            })
         };
-        let requests: Vec<&Exchange> = self.runs[start..].iter().flat_map(|run| &run.exchanges).collect();
-        let mut net_change = self.changes[start].clone();
-        self.changes[start + 1].iter().for_each(|(row, count)| net_change.add(row.clone(), count));
-
-        for place in net_change.places() {
-            let reads: Vec<_> = requests.iter().filter_map(|sent| sent.read_part(place)).collect();
-            let rows = net_change.within(place);
-            if rows.growth() != 0 && !reads.is_empty() {
-                let unit = if place.server.is_database() { "rows" } else { "items" };
-                names.insert(format!("the number of {unit} in {}", place.name));
-            }
-            for new in rows.added() {
-                let Some(old) = rows.removed().find(|old| old.key == new.key) else { continue };
-                let is_read = |column: &str| {
-                    let is_in = |sql: &&str| {
-                        sql.contains('*') || words_of(sql).any(|word| word.eq_ignore_ascii_case(column))
-                    };
-                    reads.iter().any(|read| !place.server.is_database() || is_in(read))
-                };
-                let moved = new.cells.iter().filter(|cell| old.value(&cell.column) != Some(&cell.value));
-                for cell in moved.filter(|cell| is_read(&cell.column)) {
-                    names.insert(if place.server.is_database() {
-                        new.name_of(&cell.column)
-                    } else {
-                        place.name.clone()
-                    });
-                }
-            }
-        }
-        names
+        // With a rival or with placeholders, the same program runs at every second turn.
+        let pairs = self.runs.windows(3).rev().take(2).map(|runs| [&runs[0], &runs[2]]);
+        pairs
+            .flat_map(|pair| shared.iter().map(move |read| (read, pair)))
+            .find_map(|(read, pair)| stale_value(read, pair))
     }
+}
+
+/// Returns the name of a value in the `changes` to a place that a request reads, unless the condition of one of the
+/// `writes` tests it again, as in `UPDATE ... WHERE stock > 0`. `has_moved` says that the response changes too.
+fn unguarded_value<'e>(
+    changes: &Rows,
+    place: &Place,
+    read: &Exchange,
+    writes: impl Iterator<Item = &'e Exchange>,
+    has_moved: bool,
+) -> Option<String> {
+    let query = read.read_part(place)?;
+    let names = |sql: &str, word: &str| words_of(sql).any(|own| own.eq_ignore_ascii_case(word));
+    // What a write returns is no condition.
+    let conditions =
+        Vec::from_iter(writes.filter_map(|write| write.read_part(place)?.split(" returning ").next()));
+    if !place.server.is_database() {
+        return (has_moved && conditions.is_empty()).then(|| place.name.clone());
+    }
+    let moved = changes.added().flat_map(|new| {
+        let old = changes.removed().find(|old| old.key == new.key);
+        let differs = move |cell: &&Cell| old.is_some_and(|old| old.value(&cell.column) != Some(&cell.value));
+        new.cells.iter().filter(differs).map(move |cell| (new, &cell.column))
+    });
+    let moved =
+        Vec::from_iter(moved.filter(|(_, column)| has_moved && query.contains('*') || names(query, column)));
+    if moved.iter().any(|(_, column)| conditions.iter().any(|condition| names(condition, column))) {
+        return None;
+    }
+    let is_counted = changes.growth() != 0 && (has_moved || names(query, "count") || names(query, "sum"));
+    let rows = || is_counted.then(|| format!("the number of rows in {}", place.name));
+    moved.first().map(|(row, column)| row.name_of(column)).or_else(rows)
 }

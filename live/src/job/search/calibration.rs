@@ -16,8 +16,10 @@ use super::later_runs::unraced_place;
 use super::plan::{Stage, stages};
 use crate::job::comparison::footprint::Footprint;
 use crate::job::comparison::hold::Hold;
+use crate::job::comparison::leftovers::LeftoverMasks;
 use crate::job::comparison::normaliser::Normaliser;
 use crate::job::comparison::profile::Profile;
+use crate::job::comparison::selection::exact_name_of;
 use crate::job::comparison::trace::Trace;
 use crate::job::explanation::wording::flags_for;
 use crate::job::record::exchange::{Exchange, Server};
@@ -106,6 +108,7 @@ impl Calibration {
             let mut normaliser = Normaliser::new(mask, job, &traces, &serial_runs, &server_info);
             let unstable = normaliser.reconcile([&control_runs, &serial_runs]);
             normaliser.learn_links([&control_runs, &serial_runs]);
+            normaliser.leftovers = LeftoverMasks::learn(mask, [&control_runs, &serial_runs]);
             (Profile::new(traces, normaliser, &serial_runs), unstable)
         };
         // Finding the locks takes a profile, and locks are left out of the comparison, which changes that
@@ -121,7 +124,7 @@ impl Calibration {
                     .to_owned();
             let advice = format!(
                 "If that data may differ, add {}, or name the data that matters with --only.",
-                flags_for(Setting::Ignore, differences.iter().map(|difference| &difference.name))
+                flags_for(Setting::Ignore, differences.iter().map(exact_name_of))
             );
             return Err(Untestable::Obstacle(Box::new(Obstacle {
                 problem,

@@ -24,7 +24,7 @@ pub(super) struct Crashes {
     /// Whether B has competed for the job's work in any of them. A crash at a lock, or as the loser of a
     /// race, counts as competing.
     has_competed: bool,
-    /// The first crash, which is reported under `errors`.
+    /// The first crash of a deadlock or else of any kind, which is reported under `errors`.
     first: Option<Finding>,
     /// Whether the database has reported a deadlock, even if no instance crashed.
     pub(super) has_deadlock: bool,
@@ -54,9 +54,9 @@ impl Search<'_> {
             let has_lost_race =
                 crash.error.is_some_and(|sent| !sent.is_ddl()) && trial.notes.rival_wait.is_some();
             has_competed &= crash.instance == A || crash.is_at_lock || has_lost_race;
-            self.crashes
-                .first
-                .get_or_insert_with(|| explain_crash(&crash, &trial.record, &self.profile, schedule));
+            if self.crashes.first.as_ref().is_none_or(|first| crash.is_deadlock && first.defect.is_none()) {
+                self.crashes.first = Some(explain_crash(&crash, &trial.record, &self.profile, schedule));
+            }
         }
         // After a further switch, B may only have run once A had finished.
         self.crashes.has_competed |= has_competed && schedule.switches == Switches::None;

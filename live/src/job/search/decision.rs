@@ -13,6 +13,7 @@ use super::{FailedRun, Scope, Search};
 use crate::job::comparison::crash::crash_of;
 use crate::job::comparison::judge;
 use crate::job::comparison::participation::{has_left_work, writes};
+use crate::job::comparison::selection::{exact_key, exact_name_of};
 use crate::job::comparison::time_limit::is_cut_short;
 use crate::job::comparison::verdict::{Ambiguity, Caveat, TrialVerdict};
 use crate::job::explanation::tally::ScheduleOutcome;
@@ -74,7 +75,7 @@ impl Search<'_> {
                     return Ok(ScheduleOutcome::Passed(trial, Some(Caveat::Repaired)));
                 };
                 let ScheduleOutcome::Failed(finding) = early else { return Ok(early) };
-                let flags = flags_for(Setting::Ignore, [key].into_iter());
+                let flags = flags_for(Setting::Ignore, [exact_key(key)].into_iter());
                 let reason = format!(
                     "The data was wrong, and {key} expires too soon to show whether later runs repair it. Give that key a longer \
                      lifetime, or add {flags}."
@@ -272,10 +273,8 @@ impl Search<'_> {
                 if unstable.is_empty() && self.profile.has_data(&self.serial_runs) {
                     return self.decide(experiment);
                 }
-                let flags = flags_for(
-                    Setting::Ignore,
-                    unstable.iter().chain(&first.differences).map(|difference| &difference.name),
-                );
+                let flags =
+                    flags_for(Setting::Ignore, unstable.iter().chain(&first.differences).map(exact_name_of));
                 return Ok(ScheduleOutcome::Inconclusive(
                     format!("Serial runs differ from earlier ones. If that is harmless, add {flags}."),
                     Some(first),

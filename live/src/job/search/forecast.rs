@@ -58,7 +58,7 @@ impl Search<'_> {
             }
             _ => vec![self.stop_of_crash(schedule).and_then(|stop| self.known_lease(schedule, stop))],
         };
-        expiries.into_iter().map(|expiry| Experiment::new(schedule, expiry)).collect()
+        expiries.into_iter().map(|expiry| self.experiment(schedule, expiry)).collect()
     }
 
     fn may_be_pruned(&self, expiry: Schedule) -> bool {

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use fencepost_scenarios::internal::job::{Condition, Schedule};
 
-use super::Search;
+use super::{Scope, Search};
 use crate::job::comparison::expiry::Expiry;
 use crate::job::comparison::footprint::{Footprint, Progress};
 use crate::job::comparison::hold::Hold;
@@ -33,11 +33,25 @@ pub(super) fn advances_of(expiries: &[Expiry]) -> Vec<ClockAdvance> {
 }
 
 impl Search<'_> {
+    /// Returns the experiment of a schedule with an expiry.
+    ///
+    /// A long wait takes a minute, and the time after which a job gives up is in its code. It is therefore tested only
+    /// on the first data, and for a fix only if that is meant for this condition.
+    pub(super) fn experiment(&self, schedule: Schedule, expiry: Option<Expiry>) -> Experiment {
+        let waits_long = match self.scope {
+            Scope::Exhaustive | Scope::Pruned => !schedule.is_later_run,
+            Scope::Fix { failed, .. } => failed == Condition::Wait,
+            Scope::SerialOnly | Scope::Decisive => false,
+        };
+        Experiment { waits_long, ..Experiment::new(schedule, expiry) }
+    }
+
     /// Returns the experiments of a schedule, or `None` if its stop cannot be reached.
     ///
     /// The list is empty if the condition does not arise there, as for `expiry` without a lease.
     pub(crate) fn experiments(&mut self, schedule: Schedule) -> Result<Option<Vec<Experiment>>, Abort> {
-        let with_expiry = |expiry| Experiment::new(schedule, expiry);
+        let plain = self.experiment(schedule, None);
+        let with_expiry = |expiry| Experiment { expiry, ..plain.clone() };
 
         match (schedule.condition, schedule.stop) {
             (Condition::Expiry, Some(stop)) => {
@@ -164,7 +178,16 @@ impl Search<'_> {
             return Ok(Some(Vec::new()));
         }
         let clock_advances = advances_of(&expiries);
-        let skip = if baseline.wait == Some(Wait::Row) { TimeSkip::BehindRow } else { TimeSkip::AtLock };
+        let is_aged = |lock: &Hold| {
+            baseline.exchanges.iter().any(|sent| lock.has_time_read_by(sent, &self.profile.normaliser.mask))
+        };
+        let skip = match baseline.wait {
+            Some(Wait::Row) => TimeSkip::BehindRow,
+            _ if self.profile.trace(schedule).locks().any(|lock| lock.covers(stop) && is_aged(lock)) => {
+                TimeSkip::AtStoredTime
+            }
+            _ => TimeSkip::AtLock,
+        };
         self.time_skip = self.time_skip.max(skip);
         if self.leases.get(&clock_advances).is_none_or(|known| !known.contains_key(&progress)) {
             let paused =

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use fencepost_scenarios::internal::job::{Condition, Job, Schedule};
 
 use super::later_runs::has_later_path;
+use crate::job::comparison::hold::Hold;
 use crate::job::comparison::profile::Profile;
 use crate::job::comparison::trace::Trace;
 use crate::job::record::state::Place;
@@ -151,8 +152,14 @@ pub(crate) fn schedules_of(
             Condition::Errors => {}
             Condition::LostResponse => add(&|stop| trace.has_effect(stop)),
         }
-        if condition == Condition::Order {
-            likeliest.extend(after_reads(trace, profile).into_iter().map(at));
+        match condition {
+            Condition::Order => likeliest.extend(after_reads(trace, profile).into_iter().map(at)),
+            // The first failure ends a condition, and a stuck lock matters more than any caution.
+            Condition::Kill => {
+                let may_stay = |lock: &&Hold| !lock.is_of_session() && lock.expires_from != Some(lock.from);
+                likeliest.extend(trace.locks().filter(may_stay).map(|lock| at(lock.from + 1)));
+            }
+            _ => {}
         }
     }
     schedules.sort_by_key(|schedule| !likeliest.contains(schedule));

@@ -19,11 +19,13 @@ use crate::job::comparison::profile::Profile;
 use crate::job::comparison::trace::Trace;
 use crate::job::record::exchange::{Exchange, transaction_before};
 use crate::job::record::state::Rows;
+use crate::job::record::{A, Record};
 
 impl Search<'_> {
     /// Returns the footprint of the previous stop if this `order` schedule must end as that one did.
     pub(super) fn equivalent(&self, schedule: Schedule) -> Option<Footprint> {
-        let footprint = self.footprint(preceding(schedule)?)?;
+        let footprint =
+            self.footprint(preceding(schedule).filter(|earlier| !self.reordered.contains(earlier))?)?;
         self.commutes(schedule, &footprint).then_some(footprint)
     }
 
@@ -62,6 +64,22 @@ pub(super) fn preceding(schedule: Schedule) -> Option<Schedule> {
     let is_single_stop = schedule.condition == Condition::Order && schedule.switches == Switches::None;
     let stop = schedule.stop.filter(|_| is_single_stop)?.checked_sub(1)?;
     Some(Schedule { stop: Some(stop), ..schedule })
+}
+
+/// Returns `true` if a request of A has come on the other side of the stop than in the trace, as those of a
+/// background thread do. The trial then says nothing about the next stop.
+pub(super) fn is_reordered(profile: &Profile, schedule: Schedule, record: &Record) -> bool {
+    let trace = &profile.trace(schedule).exchanges;
+    schedule.stop.is_some_and(|stop| crosses(trace, &record.of(A), stop))
+}
+
+fn crosses(trace: &[Exchange], sent: &[&Exchange], stop: usize) -> bool {
+    let Some(paused) = sent.iter().position(|own| own.id == trace[stop].id) else { return false };
+    let shares = |sent: &[&Exchange], traced: &[Exchange]| {
+        let ids: BTreeSet<_> = traced.iter().map(|usual| &usual.id).collect();
+        sent.iter().any(|own| ids.contains(&own.id))
+    };
+    shares(&sent[..paused], &trace[stop..]) || shares(&sent[paused..], &trace[..stop])
 }
 
 /// One request of A, and what the rival did when A was paused before it.
@@ -201,6 +219,23 @@ mod tests {
         for (sent, locking_ports) in [(&begin, BTreeSet::new()), (&database, BTreeSet::from([PORT]))] {
             assert!(abandons_connection(sent, &redis, &locking_ports));
             assert!(!abandons_connection(sent, &database, &locking_ports));
+        }
+    }
+
+    #[test]
+    fn a_trial_is_reordered_only_if_a_request_crosses_its_stop() {
+        let requests = |names: &str| -> Vec<Exchange> {
+            let request = |name: char| {
+                let mut sent = Exchange::new(0, (Server::Redis, 0, 0), &[]);
+                sent.id.fingerprint = name.into();
+                sent
+            };
+            names.chars().map(request).collect()
+        };
+        for (sent, expected) in
+            [("abcd", false), ("bacx", false), ("bcd", false), ("acbd", true), ("abdc", true)]
+        {
+            assert_eq!(crosses(&requests("abcd"), &Vec::from_iter(&requests(sent)), 2), expected, "{sent}");
         }
     }
 }

@@ -36,14 +36,14 @@ const DEEPER_MAX: usize = 4;
 const TURN_MAX: u64 = 4;
 
 /// The requests after which a switch can matter.
-struct SharedData<'p> {
+pub(super) struct SharedData<'p> {
     /// The places that any request of a serial run changes, including those of locks.
     places: BTreeSet<Place>,
     effects: Vec<&'p Exchange>,
 }
 
 impl<'p> SharedData<'p> {
-    fn of(profile: &'p Profile) -> SharedData<'p> {
+    pub(super) fn of(profile: &'p Profile) -> SharedData<'p> {
         let mut places = BTreeSet::new();
         for [before, after] in profile.traces.iter().flat_map(|trace| trace.observations.values()) {
             places.extend(after.rows.minus(&before.rows).places().into_iter().cloned());
@@ -52,14 +52,14 @@ impl<'p> SharedData<'p> {
     }
 
     /// Returns `true` if a request has changed a record or a lock, as one like it does in a serial run.
-    fn is_changed_by(&self, sent: &Exchange) -> bool {
+    pub(super) fn is_changed_by(&self, sent: &Exchange) -> bool {
         let is_alike = |effect: &&Exchange| {
             effect.id.fingerprint == sent.id.fingerprint && effect.summary.answer == sent.summary.answer
         };
         sent.ended.is_some() && self.effects.iter().any(is_alike)
     }
 
-    fn is_touched_by(&self, sent: &Exchange) -> bool {
+    pub(super) fn is_touched_by(&self, sent: &Exchange) -> bool {
         self.is_changed_by(sent)
             || sent.names.contains("commit")
             || self.places.iter().any(|place| sent.mentions(place))

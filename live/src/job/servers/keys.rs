@@ -12,12 +12,12 @@
 //! from the constants below: [`FUNCTIONS`] if needed, a part that defines `out` and `visit`, and
 //! [`EACH_KEY`].
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::job::record::exchange::Server;
 use crate::job::record::mask::Mask;
 use crate::job::record::now;
+use crate::job::record::serial::ClockAdvance;
 use crate::job::record::state::{Cell, Place, Row, Rows, State};
 use crate::process::{Error, Result};
 use crate::wire::redis::{Frame, Redis};
@@ -244,10 +244,12 @@ impl Keys {
         Ok(state)
     }
 
-    /// Shortens the life of every key, and moves back the times in the keys whose patterns are among
-    /// `places`.
-    pub(crate) fn age(&self, by: Duration, places: &BTreeSet<Place>, mask: &Mask) -> Result<()> {
-        self.run(&[FUNCTIONS, SHORTEN_LIFETIMES, EACH_KEY].concat(), &[&by.as_millis().to_string()])?;
+    /// Shortens the life of every key, and moves back the times in the keys whose patterns are among the
+    /// places of the advance.
+    pub(crate) fn age(&self, clock_advance: &ClockAdvance, mask: &Mask) -> Result<()> {
+        let (by, places) = (clock_advance.length, &clock_advance.places);
+        let milliseconds = clock_advance.for_keys().as_millis().to_string();
+        self.run(&[FUNCTIONS, SHORTEN_LIFETIMES, EACH_KEY].concat(), &[&milliseconds])?;
         let is_timed = |row: &&Row| places.contains(&row.place.generalised());
         for row in self.read()?.rows.added().filter(is_timed) {
             // Binary data has been escaped, and cannot be written back.

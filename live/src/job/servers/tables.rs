@@ -148,6 +148,9 @@ pub(crate) trait Dialect {
     /// blocked.
     fn wait_of(&mut self, port: u16) -> QueryResult<Option<Wait>>;
 
+    /// Returns a row with the peer port of each session for which the one with this peer port waits.
+    fn blockers_of(&mut self, port: u16) -> QueryResult<Vec<Vec<String>>>;
+
     /// Ends the session with this peer port, or with `None` all of the job's. A session takes a moment to
     /// end, so the caller repeats this until it returns `true`, which means that none was left.
     fn end_sessions(&mut self, port: Option<u16>) -> QueryResult<bool>;

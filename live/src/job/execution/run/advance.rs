@@ -15,7 +15,7 @@ use crate::job::execution::idle::SETTLING_TIMES_MAX;
 use crate::job::execution::watch::{PROBE, Watch};
 use crate::job::record::exchange::Exchange;
 use crate::job::record::{Ending, Wait, now};
-use crate::job::runner::Abort;
+use crate::job::runner::{Abort, Breach};
 use crate::process::poll;
 
 /// The most requests of one run. It ends a job that loops without end before its log grows large.
@@ -54,7 +54,10 @@ impl Run<'_, '_> {
         let port = self.testbed.servers.ports[*client][held.node];
         match sampler.sample((held.instance, held.id.clone()), &host.process, port) {
             true => Ok(()),
-            false => Err(Abort::Limit("was ended for its stacks".to_owned(), Vec::new())),
+            false => Err(Abort::Limit(
+                Breach { problem: "was ended for its stacks".to_owned(), waits: None },
+                Vec::new(),
+            )),
         }
     }
 
@@ -140,7 +143,7 @@ impl Run<'_, '_> {
                         gate.wait(gate.log());
                         continue;
                     }
-                    self.instances[index].ending.get_or_insert((ending, now()));
+                    self.record_ending(index, ending);
                     return Ok(Halt::Ended);
                 }
             }
@@ -261,6 +264,6 @@ impl Run<'_, '_> {
         } else {
             return Ok(());
         };
-        Err(Abort::Limit(problem, self.output(index)))
+        Err(Abort::Limit(Breach { problem, waits: self.describe_waits()? }, self.output(index)))
     }
 }

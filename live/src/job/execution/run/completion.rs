@@ -20,12 +20,20 @@ impl Run<'_, '_> {
         let is_done = |run: &Self, idle_at: &BTreeMap<_, _>, index| {
             run.ending(index).is_some() || idle_at.get(&index) == Some(&run.idle_detector.count())
         };
+        let hang_time = self.hang_time();
         while !instances.iter().all(|index| is_done(self, &idle_at, *index)) {
             for &index in instances {
-                if idle_at.get(&index) != Some(&self.idle_detector.count())
-                    && self.advance(index, Until::End)? == Halt::Idle
-                {
-                    idle_at.insert(index, self.idle_detector.count());
+                if idle_at.get(&index) == Some(&self.idle_detector.count()) {
+                    continue;
+                }
+                match self.advance(index, hang_time.map_or(Until::End, Until::Sleep))? {
+                    Halt::Idle => _ = idle_at.insert(index, self.idle_detector.count()),
+                    Halt::Arrived | Halt::Blocked(_)
+                        if hang_time.is_some_and(|time| Instant::now() > time) =>
+                    {
+                        self.kill(index);
+                    }
+                    _ => {}
                 }
             }
         }
@@ -33,6 +41,11 @@ impl Run<'_, '_> {
             self.retire(index);
         }
         Ok(())
+    }
+
+    /// Returns the time after which an instance that starts now and then waits is killed, if runs are known to hang.
+    pub(crate) fn hang_time(&self) -> Option<Instant> {
+        self.testbed.pace.hangs_after.map(|length| Instant::now() + length)
     }
 
     /// Stops an instance that has not ended by itself, and records it as an idle worker.

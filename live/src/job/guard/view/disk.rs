@@ -55,7 +55,7 @@ pub(in crate::job::guard) fn remove(path: &Path) -> io::Result<()> {
 
 impl Disk<'_> {
     /// A file that was moved over another can have its attributes, so the time of the last change counts too.
-    fn is_unchanged(&self, found: &Metadata, contents: &Contents) -> bool {
+    pub(super) fn is_unchanged(&self, found: &Metadata, contents: &Contents) -> bool {
         found.is_file() && Stamp::of(found) == contents.stamp && os::changed_at(found) <= self.matched_at
     }
 

@@ -55,6 +55,14 @@ const SESSION_LOCKS: &str = "
     JOIN performance_schema.processlist p ON p.id = t.processlist_id
     WHERE l.lock_status = 'GRANTED' AND l.object_type = 'USER LEVEL LOCK'";
 
+/// Lists each thread that waits for a row, a table or a named lock, with a thread that holds it.
+const WAITS: &str = "
+    SELECT requesting_thread_id AS waiter, blocking_thread_id AS holder FROM performance_schema.data_lock_waits
+    UNION SELECT w.owner_thread_id, h.owner_thread_id
+    FROM performance_schema.metadata_locks w JOIN performance_schema.metadata_locks h
+        ON (h.object_type, h.object_schema, h.object_name) <=> (w.object_type, w.object_schema, w.object_name)
+    WHERE w.lock_status = 'PENDING' AND h.lock_status = 'GRANTED' AND h.owner_thread_id <> w.owner_thread_id";
+
 /// Lists the settings that `SET GLOBAL` has changed, with their values.
 const CHANGED_SETTINGS: &str = "
     SELECT variable_name, variable_value
@@ -231,6 +239,16 @@ impl Dialect for Mysql {
         ))?;
         // "User lock" is the state of a session that waits in `GET_LOCK`.
         Ok(state.concat().first().map(|state| if state == "User lock" { Wait::Lock } else { Wait::Row }))
+    }
+
+    fn blockers_of(&mut self, port: u16) -> QueryResult<Vec<Vec<String>>> {
+        self.query(&format!(
+            "WITH waits AS ({WAITS}), sessions AS (
+                SELECT t.thread_id, SUBSTRING_INDEX(p.host, ':', -1) AS port
+                FROM performance_schema.processlist p JOIN performance_schema.threads t ON t.processlist_id = p.id)
+            SELECT h.port FROM waits JOIN sessions w ON w.thread_id = waiter JOIN sessions h ON h.thread_id = holder
+            WHERE w.port = '{port}'"
+        ))
     }
 
     fn end_sessions(&mut self, port: Option<u16>) -> QueryResult<bool> {

@@ -353,6 +353,13 @@ impl Dialect for Postgres {
         Ok(event.concat().first().map(|event| if event == "advisory" { Wait::Lock } else { Wait::Row }))
     }
 
+    fn blockers_of(&mut self, port: u16) -> QueryResult<Vec<Vec<String>>> {
+        self.query(&format!(
+            "SELECT holder.client_port FROM pg_stat_activity waiter
+            JOIN pg_stat_activity holder ON holder.pid = ANY (pg_blocking_pids(waiter.pid)) WHERE waiter.client_port = {port}"
+        ))
+    }
+
     fn end_sessions(&mut self, port: Option<u16>) -> QueryResult<bool> {
         let condition = port.map_or("> 0".to_owned(), |port| format!("= {port}"));
         let sessions = format!(

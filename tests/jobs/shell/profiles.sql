@@ -1,0 +1,1 @@
+CREATE TABLE profiles (name text PRIMARY KEY, phone text, logins int);

@@ -24,7 +24,7 @@ fn a_library_takes_its_own_names_and_gives_its_advice_in_them() {
 }
 
 #[test]
-fn a_design_file_takes_own_names_and_keeps_its_workload() {
+fn a_design_file_takes_own_names_and_the_workload_of_its_scheduler() {
     let file = scratch("own-names").join("lock.toml");
     let printed = |parameters: &str| {
         let text =
@@ -33,7 +33,7 @@ fn a_design_file_takes_own_names_and_keeps_its_workload() {
         fencepost(&["review", file.to_str().unwrap(), "--print"])
     };
     let text = printed("lockAtMostFor = 60000").stdout;
-    assert!(text.contains("workload = \"ledger\"") && text.contains("lease = \"1min\""), "{text}");
+    assert!(text.contains("workload = \"tick\"") && text.contains("lease = \"1min\""), "{text}");
     let twice = printed("lockAtMostFor = 'PT1M'\nlease = '5s'");
     assert!(twice.code == 2 && twice.stderr.contains("`lease` is set twice"), "{}", twice.stderr);
 }

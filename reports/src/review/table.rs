@@ -48,6 +48,8 @@ const TESTS: [&str; 10] = [
 
 /// The position of the failover test in [`HEADER`] and [`TESTS`].
 const FAILOVER: usize = 3;
+/// The position of the exhaustive search of the model there.
+pub(crate) const PROOF: usize = 6;
 
 /// The result of one test.
 pub(crate) struct Cell {

@@ -37,7 +37,7 @@ pub fn verbose(summary: &Summary<'_>, width: usize, colour: bool) -> String {
             vec![Block::Terms(terms.concat()), Block::Commands(findings::commands(review, summary.program))];
         parts.extend([
             answer(review, true),
-            [vec![results(review)], proof::counterexamples(review)].concat(),
+            [vec![results(review, true)], proof::counterexamples(review)].concat(),
             details,
         ]);
     }
@@ -59,12 +59,17 @@ fn answer(review: &Review, has_room: bool) -> Vec<Block> {
     blocks
 }
 
-/// Returns the table with a line for each test, a column for the design and one for its fix.
-fn results(review: &Review) -> Block {
+/// Returns the table with a line for each test, a column for the design and one for its fix. Unless `states_proof`,
+/// the screen lacks what a proof needs, so the table says where to find that.
+fn results(review: &Review, states_proof: bool) -> Block {
     let (labels, designs): (Vec<_>, Vec<_>) = table::rows(review).into_iter().unzip();
     let mut rows = Vec::from_iter(table::tests(&designs).map(|test| Row::from_iter([test])));
     for design in designs {
-        let tests = table::cells(design).into_iter().map(|cell| Label::new(cell.long, cell.short.signal));
+        let mut cells = table::cells(design);
+        if !states_proof && design.proof().theorem().is_some() {
+            cells[table::PROOF].long = "proved, see --verbose";
+        }
+        let tests = cells.into_iter().map(|cell| Label::new(cell.long, cell.short.signal));
         let column = Vec::from_iter(tests.chain(table::outages(design).map(Label::from)));
         for (index, row) in rows.iter_mut().enumerate() {
             row.cells.push(column[index].clone());
@@ -85,7 +90,8 @@ fn screen(summary: &Summary<'_>, review: &Review, width: usize) -> Vec<Block> {
     let command = Block::Commands(findings::commands(review, summary.program).into_iter().take(1).collect());
     let parts = |count: usize, has_room| {
         let terms = Block::Terms([&optional[..count], &caveats::essential(review)].concat());
-        [answer(review, has_room), vec![results(review)], vec![terms, command.clone()]]
+        let table = results(review, has_room || review.original.defects().is_empty());
+        [answer(review, has_room), vec![table], vec![terms, command.clone()]]
     };
     let height = |blocks: &[Block]| render(blocks, width, false).lines().count();
     // One line is left for a hint or the prompt, if possible.

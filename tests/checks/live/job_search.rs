@@ -185,7 +185,7 @@ fn real_jobs_that_block_each_other_are_told_who_waits_for_whom() {
         ),
         ("mysql", "key", ["A waits for B by repeating SET lock", "B waits for A in SELECT GET_LOCK('1'"]),
     ] {
-        let flags = format!("--schema schema.sql --server {server} --schedule order:2 --timeout 8s");
+        let flags = format!("--schema schema.sql --server {server} --schedule order:2 --timeout 15s");
         let mut command = audit(&sandbox, &job(["1", second]), &flags);
         command.args(["--rival", &job([second, "1"])]);
         let report = sandbox.run(command, 5).stdout;

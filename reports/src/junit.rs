@@ -41,7 +41,9 @@ fn test_suite(outcome: &Outcome, program: &Program) -> TestSuite {
     let mut suite = TestSuite { elapsed: Some(outcome.took), ..TestSuite::new(outcome.name()) };
     suite.properties.push(("file", outcome.file.clone()));
     match &outcome.verdict {
-        Err(trouble @ Trouble::Interrupted) => suite.add(RUNS, TestStatus::skipped(trouble.to_string())),
+        Err(trouble @ Trouble::Interrupted) => {
+            suite.add(RUNS, TestStatus::error("interrupted", &trouble.to_string()))
+        }
         Err(trouble) => suite.add(RUNS, TestStatus::error("bad input", &trouble.to_string())),
         Ok(verdict) => {
             for row in &verdict.results.rows {

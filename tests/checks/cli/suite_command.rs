@@ -316,8 +316,8 @@ fn an_interrupted_suite_reports_unfinished_scenarios() {
     assert_eq!(document["interrupted"], true);
     assert_eq!(document["errors"][1]["message"], "interrupted before it finished");
     let report = Report::deserialize_from_str(&fs::read_to_string(&xml).unwrap()).unwrap();
-    assert_eq!((report.test_suites.len(), report.errors), (4, 1));
-    assert!(is_skipped(&report.test_suites[3].test_cases[0], "interrupted"), "its file is fine");
+    assert_eq!((report.test_suites.len(), report.errors), (4, 2));
+    assert_eq!(report.test_suites[3].errors, 1, "an unfinished scenario is no pass");
 }
 
 #[test]

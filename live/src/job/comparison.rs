@@ -208,7 +208,7 @@ fn compare(
     // In a race of later runs, B's program has run once before the trial.
     let earlier: Vec<Program> =
         schedule.is_later_run.then_some(trial.record.instances[B].program).into_iter().collect();
-    let classifier = Classifier::new(job, profile, trial, earlier.len());
+    let classifier = Classifier::new(job, profile, trial, earlier.len(), schedule.condition.has_fault());
     let mut instances = classifier.instances.clone();
     if schedule.condition.is_caution() {
         // The next run must do the work, whatever its predecessor has left behind.

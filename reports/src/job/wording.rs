@@ -38,7 +38,7 @@ pub(super) fn headline(finding: &Finding) -> String {
         (Some(cycle), Some(first)) => cycle.data.contains(&first.place),
         _ => false,
     };
-    let has_fault = !matches!(finding.schedule.condition, Condition::Order | Condition::Wait);
+    let has_fault = finding.schedule.condition.has_fault();
     let damage = match finding.harm {
         Harm::Doubled if is_message => "repeats a message",
         Harm::Lost if is_message => "drops a message",

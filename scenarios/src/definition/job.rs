@@ -433,6 +433,11 @@ impl Condition {
         }
     }
 
+    /// Returns `true` if the audit injects a fault, and does not only delay requests.
+    pub fn has_fault(self) -> bool {
+        !matches!(self, Self::Order | Self::Wait | Self::Errors)
+    }
+
     /// Returns `true` if a failure is by default only a caution, because many jobs accept repeated, dropped or refused work.
     pub fn is_caution(self) -> bool {
         matches!(self, Self::Kill | Self::LostResponse | Self::Errors)

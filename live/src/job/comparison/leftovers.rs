@@ -87,8 +87,8 @@ pub(crate) struct Leftovers<'l> {
 }
 
 impl Leftovers<'_> {
-    /// Returns the first sign of a race. `allows_repeated_work` accepts a response that is given twice.
-    pub(crate) fn doubt(&self, allows_repeated_work: bool) -> Option<Ambiguity> {
+    /// Returns the first sign of a race. `allows_repeated_answer` accepts a response or an output that is given twice.
+    pub(crate) fn doubt(&self, allows_repeated_answer: bool) -> Option<Ambiguity> {
         let [actual, expected] = [self.actual, self.expected].map(|state| self.masks.apply(state));
         if actual == expected {
             return None;
@@ -113,7 +113,7 @@ impl Leftovers<'_> {
             rows.iter().find(is_compared).map(|row| row.place.name.clone())
         };
         let repeats_answer = self.work_split == WorkSplit::Repeated
-            && !allows_repeated_work
+            && !allows_repeated_answer
             && repeated.iter().any(|row| row.place.server == Server::Caller);
         file_among(&repeated)
             .map(Ambiguity::RepeatedInFile)

@@ -111,6 +111,7 @@ pub(crate) struct Classifier<'c> {
     clock_advance: ClockAdvance,
     /// The number of instances that ran before the trial.
     earlier: usize,
+    has_fault: bool,
     pub(crate) instances: Vec<TrialInstance>,
     /// The trial's final data, normalised.
     data: Rows,
@@ -159,7 +160,13 @@ impl Comparison {
 
 impl<'c> Classifier<'c> {
     /// Prepares a trial that was preceded by `earlier` runs.
-    pub(crate) fn new(job: &'c Job, profile: &'c Profile, trial: &'c Trial, earlier: usize) -> Self {
+    pub(crate) fn new(
+        job: &'c Job,
+        profile: &'c Profile,
+        trial: &'c Trial,
+        earlier: usize,
+        has_fault: bool,
+    ) -> Self {
         let Trial { record, notes } = trial;
         let clock_advance = profile.normaliser.with_real_time(
             ClockAdvance::total(notes.clock_advance.as_ref(), notes.recovery.as_ref()),
@@ -186,6 +193,7 @@ impl<'c> Classifier<'c> {
             trial,
             clock_advance,
             earlier,
+            has_fault,
             instances,
             data,
             writes: Vec::new(),
@@ -339,7 +347,10 @@ impl<'c> Classifier<'c> {
             comparable: comparable.map(|(_, run)| &run.state).collect(),
             work_split,
         };
-        leftovers.doubt(self.job.allows(Allowance::RepeatedWork))
+        // After a fault, a correct job does an idempotent task again, and its output says so. Only a response grants
+        // something to a caller then.
+        let is_redelivery = self.has_fault && self.job.request.is_none();
+        leftovers.doubt(is_redelivery || self.job.allows(Allowance::RepeatedWork))
     }
 
     /// Returns a passing verdict if an order agrees with the trial in data, writes and successes, and omits

@@ -210,7 +210,7 @@ impl Search<'_> {
             }
             TrialVerdict::Serializable(_) => false,
         };
-        let has_fault = !matches!(schedule.condition, Condition::Order | Condition::Wait);
+        let has_fault = schedule.condition.has_fault();
         // Without a fault, work can have been left to a later run only if an instance has written nothing, or
         // if records are missing and none is wrong. Later runs could also overwrite a wrong value, but that
         // is no repair.

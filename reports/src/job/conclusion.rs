@@ -3,7 +3,7 @@
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::audit::Status;
 use fencepost_scenarios::internal::job::{
-    Allowance, Condition, ConditionResult, Difference, Finding, Harm, JobAudit, Variety,
+    Allowance, Condition, ConditionResult, Difference, Finding, Harm, Job, JobAudit, Variety,
 };
 
 use super::addresses;
@@ -54,7 +54,12 @@ impl Conclusion {
                     signal,
                     &headline(finding),
                     &format!("{} {damage} {}", message(finding), after_runs(finding)),
-                    &format!("{} {} {}", cause(finding), at_least_once(finding), allowance(finding, audit)),
+                    &format!(
+                        "{} {} {}",
+                        cause(finding),
+                        at_least_once(finding),
+                        allowance(result, &audit.job)
+                    ),
                 )
             }
             _ if audit.is_out_of_budget && decisive(audit).is_none() => new(
@@ -170,15 +175,15 @@ fn untried(audit: &JobAudit) -> String {
 }
 
 /// Names the flag that accepts a deadlock or a stuck lock, or returns nothing if that would not change the result.
-fn allowance(finding: &Finding, audit: &JobAudit) -> String {
-    let is_open =
-        |defect: &Allowance| !audit.job.allows(*defect) && !audit.job.is_decisive(finding.schedule.condition);
-    let Some(defect) = finding.defect.filter(is_open) else { return String::new() };
-    let reason = match defect {
-        Allowance::Deadlock => "Take the locks in one order, or retry the transaction. If the caller retries",
-        _ => "Give the lock a lifetime in the request that takes it. If something else frees it",
-    };
-    format!("{reason}, add --allow {}.", defect.name())
+fn allowance(result: &ConditionResult, job: &Job) -> &'static str {
+    let defect = result.finding.as_ref().and_then(|finding| finding.defect);
+    match defect.filter(|defect| !job.allows(*defect) && !job.is_decisive(result.condition)) {
+        Some(Allowance::Deadlock) => "If the job's caller tries again, add --allow deadlock.",
+        Some(Allowance::StuckLock) => {
+            "Give the lock a lifetime in the request that takes it. If something else frees it, add --allow stuck-lock."
+        }
+        _ => "",
+    }
 }
 
 /// Says that a race needs the data of earlier runs, or returns nothing if the prepared data is enough.

@@ -254,9 +254,11 @@ mod tests {
         for library in libraries() {
             for own in library.lock.own_names() {
                 let Notation::Duration(literal) = own.notation else { continue };
-                let printed = as_literal(literal, Span::exactly(90 * SECOND)).replace(" with", ",");
+                // A lock-delay is at most a minute.
+                let seconds = if own.parameter.ends_with("lock_delay") { 45 } else { 90 };
+                let printed = as_literal(literal, Span::exactly(seconds * SECOND)).replace(" with", ",");
                 let flags = translate(&[&library.lock], own.name, &printed).unwrap().unwrap();
-                assert_eq!(flags[0], format!("{}=90s", own.parameter), "{}={printed}", own.name);
+                assert_eq!(flags[0], format!("{}={seconds}s", own.parameter), "{}={printed}", own.name);
             }
         }
     }

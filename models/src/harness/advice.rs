@@ -145,8 +145,12 @@ impl Advice {
 
     /// Returns `true` if this schedules an event, and the setting `name` decides its time or whether it happens.
     pub fn controls_event(&self, name: &str) -> bool {
-        let is_switch = self.needs.is_some_and(|(other, _)| other.name == name);
-        self.event.is_some() && (self.setting.name == name || is_switch)
+        self.event.is_some() && (self.setting.name == name || self.switch() == Some(name))
+    }
+
+    /// Returns the name of the setting on which this one's effect depends.
+    pub fn switch(&self) -> Option<&'static str> {
+        self.needs.map(|(other, _)| other.name)
     }
 
     /// Returns the verb phrase that applies `value` to the real system, with the value spelled as `shown`.

@@ -8,6 +8,7 @@
 use fencepost_checker::history::{Event, F, Op};
 use fencepost_models::base::setting::SettingKind;
 use fencepost_models::harness::run::RunOutput;
+use fencepost_models::internal::advice::{self, Advice};
 use fencepost_sim::RunEnd;
 
 use super::failover::EXTENSIONS_MAX;
@@ -95,11 +96,15 @@ fn last_time_ns(output: &RunOutput, is_wanted: fn(&Event) -> bool) -> u64 {
 /// Returns a time without progress that no job and no timer of the design explains, in nanoseconds.
 fn horizon_ns(design: &Design, probe: &Probe) -> i64 {
     let (lock, parameters) = (design.row().lock, design.parameters());
-    // Only the timers that the design sets are added. The defaults of those on which a recovery waits are well within
-    // the grace period.
+    // Only the timers that the design sets or turns on are added. The defaults of the others on which a recovery waits
+    // are well within the grace period.
+    let is_turned_on = |name| {
+        advice::named(name).and_then(Advice::switch).is_some_and(|switch| design.sets(switch))
+            && !design.ignores(name)
+    };
     let settings = lock.family.settings.iter();
-    let own_timers =
-        settings.filter(|setting| setting.kind == SettingKind::Duration && design.sets(setting.name));
+    let timers = settings.filter(|setting| setting.kind == SettingKind::Duration);
+    let own_timers = timers.filter(|timer| design.sets(timer.name) || is_turned_on(timer.name));
     let values = own_timers.filter_map(|timer| parameters.get(timer.name));
     let longest_timer_ns = values.map(|parameter| parameter.span.high).max().unwrap_or(0);
     let (job_ns, timeout_ns) = (parameters.work().high, parameters.timeout().high);

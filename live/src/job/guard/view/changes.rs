@@ -20,9 +20,8 @@ pub(crate) type LineVisitor<'v> = &'v mut dyn FnMut(&Path, &str, i64);
 
 /// Returns `true` for a log, a cache, a session or a lock file, which depends on the interleaving in a correct job too.
 fn is_incidental(name: &Path) -> bool {
-    let incidental = pattern!(
-        r"(?i)(?:^|[._-])(?:logs?|cache[sd]?|te?mp|sessions|pids?|lock)(?:$|\.)|^(?:\.git|nohup\.out)$"
-    );
+    let incidental =
+        pattern!(r"(?i)(?:^|[._-])(?:logs?|cache[sd]?|pids?|lock)(?:$|\.)|^(?:\.git|nohup\.out|sessions)$");
     incidental.is_match(&name.to_string_lossy())
 }
 
@@ -84,6 +83,21 @@ impl Disk<'_> {
         let relative = PathBuf::from("../".repeat(common)).join(rest.unwrap_or(path));
         for (file, sign) in original.map(|file| (file, -1)).into_iter().chain([(path, 1)]) {
             lines_of(file).iter().for_each(|line| visit(&relative, line, sign));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_temporary_directory_or_a_list_of_sessions_can_be_a_product() {
+        for name in ["job.log", "job.log.1", "logs", ".cache", "sessions", "worker.pid", "nightly.lock"] {
+            assert!(is_incidental(Path::new(name)), "{name}");
+        }
+        for name in ["tmp", "payouts.tmp", "sessions.csv", "catalog.json", "blocklist.txt"] {
+            assert!(!is_incidental(Path::new(name)), "{name}");
         }
     }
 }

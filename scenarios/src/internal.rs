@@ -34,7 +34,7 @@ pub mod job {
     pub use crate::definition::address::AddressPattern;
     pub use crate::definition::job::{
         Allowance, CannedResponse, Condition, Job, Preparation, Schedule, Setting, Switches, Trigger,
-        fill_placeholders, sql_verb,
+        fill_placeholders, is_query,
     };
     pub use crate::file::job::arguments;
     pub use crate::verdict::contact::{Access, Actor, Contact};

@@ -28,13 +28,15 @@
 //!    and the data that the user has excluded (`selection`).
 //! 3. `participation` decides which instances a serial order may omit, and this module lists the candidate
 //!    orders.
-//! 4. `verdict` compares the trial with each. It uses `difference` to state the differences, `rules` and
-//!    `arithmetic` to recognise harmless ones, and `work_split` to tell shared work from repeated work.
+//! 4. The `classifier` compares the trial with each, and gives the `verdict`.
+//!    It uses `difference` to state the differences, `rules` and `arithmetic` to recognise harmless ones, and
+//!    `work_split` to tell shared work from repeated work.
 //! 5. `links` and `overwrite` find damage that the masks would hide, and `leftovers` any outside the servers.
 //!
 //! The search also uses `crash`, `expiry`, `footprint`, `stale_read` and `time_limit` to plan and assess its trials.
 
 pub(crate) mod arithmetic;
+mod classifier;
 pub(crate) mod crash;
 pub(crate) mod difference;
 pub(crate) mod expiry;
@@ -60,10 +62,11 @@ use std::collections::BTreeSet;
 
 use fencepost_scenarios::internal::job::{Condition, Job, Schedule};
 
+use self::classifier::{Classifier, Comparison};
 use self::overwrite::masked_overwrite;
 use self::participation::{Participation, TrialInstance};
 use self::profile::Profile;
-use self::verdict::{Ambiguity, Caveat, Classifier, Comparison, TrialVerdict};
+use self::verdict::{Ambiguity, Caveat, TrialVerdict};
 use super::record::exchange::commits;
 use super::record::serial::{ClockAdvance, Order, SerialRuns};
 use super::record::{A, B, Fault, Program, Record, Trial};
@@ -160,17 +163,15 @@ pub(crate) fn judge(
     // Equal data proves nothing about a number that is masked.
     let verdict =
         match (compare(job, profile, serial_runs, schedule, trial)?, masked_overwrite(record, profile)) {
-            (TrialVerdict::Serializable(_), Some(name)) => {
-                TrialVerdict::Inconclusive(Ambiguity::MaskedOverwrite(name), Vec::new())
-            }
+            (TrialVerdict::Serializable(_), Some(doubt)) => TrialVerdict::Inconclusive(doubt, Vec::new()),
             (verdict, _) => verdict,
         };
     if record.state.failed_check.is_none() {
         // Checks that hold settle an inconclusive result, but never excuse a violation.
         let is_decided = matches!(
             &verdict,
-            TrialVerdict::Inconclusive(ambiguity, differences) if ambiguity.can_be_checked(differences)
-        ) && !job.checks.is_empty();
+            TrialVerdict::Inconclusive(ambiguity, differences) if ambiguity.is_settled_by(&job.checks, differences)
+        );
         return Ok(if is_decided { TrialVerdict::Serializable(Some(Caveat::Checked)) } else { verdict });
     }
     if schedule.condition == Condition::Session && is_like_kill(record, profile) {

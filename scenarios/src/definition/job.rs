@@ -15,7 +15,7 @@ use crate::definition::storage::Storage;
 use crate::syntax::nearest::{after_colon, did_you_mean};
 use crate::syntax::quantity::{self, Kind, nanos, written_duration};
 pub use allowance::Allowance;
-pub use request::{CannedResponse, Preparation, Trigger, fill_placeholders, sql_verb};
+pub use request::{CannedResponse, Preparation, Trigger, fill_placeholders, is_query};
 pub use schedule::{Schedule, Switches};
 
 /// The most experiments that can run at once.
@@ -97,7 +97,6 @@ impl Default for Job {
             allowances: Vec::new(),
             required: Vec::new(),
             timeout: Duration::from_secs(60),
-            // A little more than the most common timeouts, 5 and 10 s.
             // Clients usually give up after 30 s or 60 s.
             max_wait: Duration::from_secs(65),
             isolation: None,

@@ -345,6 +345,9 @@ impl Normaliser {
         states: [&State; 2],
         clock_advance: &ClockAdvance,
     ) -> Vec<Difference> {
+        if states.iter().all(|state| state.lifetimes.is_empty()) {
+            return Vec::new();
+        }
         // A state has no row for a key with its prepared value, whose lifetime can still have been removed.
         let changed: BTreeSet<&str> =
             states.iter().flat_map(|state| state.rows.places()).map(|place| place.name.as_str()).collect();

@@ -10,19 +10,20 @@ use fencepost_logs::internal::pattern;
 use super::noise::{VARIES, is_readable};
 use super::profile::Profile;
 use super::selection::exact_column;
+use super::verdict::Ambiguity;
 use crate::job::record::exchange::{Exchange, commits, words_of};
 use crate::job::record::mask::pattern;
 use crate::job::record::state::{Cell, Place, Row};
 use crate::job::record::{B, Ending, Record, Timestamp};
 
-/// Returns the exact name of a masked number or an encoded value that an instance has read, and then overwritten after
+/// Returns the doubt about a masked number or an encoded value that an instance has read, and then overwritten after
 /// another instance has changed it.
-pub(crate) fn masked_overwrite(record: &Record, profile: &Profile) -> Option<String> {
+pub(crate) fn masked_overwrite(record: &Record, profile: &Profile) -> Option<Ambiguity> {
     let is_service = matches!(record.ending(B), Some(Ending::Responded(_)));
     let mut values = masked_values(profile).filter(|(row, _)| !(is_service && is_session(row)));
     let (row, column) =
         values.find(|(row, column)| is_overwritten(record, profile, &row.place, &column.to_lowercase()))?;
-    Some(exact_column(row, column))
+    Some(Ambiguity::MaskedOverwrite { place: row.place.clone(), exact_name: exact_column(row, column) })
 }
 
 /// Returns `true` for the record of a web framework's session, in which the last request is meant to win.

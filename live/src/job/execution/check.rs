@@ -4,7 +4,7 @@
 //! `SELECT min(balance) >= 0 FROM accounts`. Any other is a shell command. The first failure is stored in the
 //! run's state, where the comparison finds it.
 
-use fencepost_scenarios::internal::job::sql_verb;
+use fencepost_scenarios::internal::job::is_query;
 
 use super::testbed::Testbed;
 use crate::Error;
@@ -15,7 +15,7 @@ use crate::process::poll;
 /// Returns a sentence on the first check that fails, or `None` if all hold.
 pub(crate) fn failed_check(testbed: &mut Testbed<'_>) -> Result<Option<String>, Error> {
     for check in &testbed.job.checks {
-        let is_query = ["select", "with"].contains(&sql_verb(check).as_str());
+        let is_query = is_query(check);
         let failure = if is_query { failed_query(testbed, check) } else { failed_command(testbed, check)? };
         if let Some(result) = failure {
             // The report joins the lines, after which a comment would seem to cover the rest.

@@ -39,7 +39,7 @@ pub(crate) fn explain_ambiguity(ambiguity: &Ambiguity, differences: &[Difference
             flags_for(Setting::Ignore, differences.iter().map(exact_name_of)),
             flags_for(Setting::Only, differences.iter().map(exact_name_of)),
         ),
-        Ambiguity::MaskedOverwrite(name) => format!(
+        Ambiguity::MaskedOverwrite { exact_name: name, .. } => format!(
             "An instance read {name}, and overwrote it after the other had changed it. That value differs between serial runs, so \
              a lost update would not show. If the last write may win, add {}.",
             flags_for(Setting::Ignore, [name].into_iter()),

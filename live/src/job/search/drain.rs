@@ -177,7 +177,7 @@ impl Search<'_> {
         finding: &Finding,
     ) -> Result<Option<ScheduleOutcome>, Abort> {
         let ambiguity = Ambiguity::PendingWork;
-        if ambiguity.can_be_checked(&finding.differences) && !self.job.checks.is_empty() {
+        if ambiguity.is_settled_by(&self.job.checks, &finding.differences) {
             // A finding does not keep its trial, which a pass needs.
             let trial = self.runner.trial(&self.profile, experiment)?;
             let checked = trial.filter(|trial| trial.record.state.failed_check.is_none());

@@ -24,7 +24,7 @@ pub fn fill_placeholders(text: &str, mut value: impl FnMut(&str) -> Option<Strin
 }
 
 /// Returns the first word of a text in lower case, after any SQL comments and opening parentheses.
-pub fn sql_verb(text: &str) -> String {
+fn sql_verb(text: &str) -> String {
     let is_separator = |letter: char| letter.is_whitespace() || letter == '(';
     let mut rest = text.trim_start_matches(is_separator);
     while let Some((_, after)) =
@@ -33,6 +33,11 @@ pub fn sql_verb(text: &str) -> String {
         rest = after.trim_start_matches(is_separator);
     }
     rest.split(is_separator).next().unwrap_or_default().to_lowercase()
+}
+
+/// Returns `true` if a `--check` is a query, and `false` if it is a shell command.
+pub fn is_query(check: &str) -> bool {
+    ["select", "with"].contains(&sql_verb(check).as_str())
 }
 
 fn is_name(text: &str) -> bool {

@@ -31,7 +31,8 @@
 //! 4. The `classifier` compares the trial with each, and gives the `verdict`.
 //!    It uses `difference` to state the differences, `rules` and `arithmetic` to recognise harmless ones, and
 //!    `work_split` to tell shared work from repeated work.
-//! 5. `links` and `overwrite` find damage that the masks would hide, and `leftovers` any outside the servers.
+//! 5. `links`, `overwrite` and `lifetime` find damage that the masks would hide, and `leftovers` any outside the
+//!    servers.
 //!
 //! The search also uses `crash`, `expiry`, `footprint`, `stale_read` and `time_limit` to plan and assess its trials.
 
@@ -43,6 +44,7 @@ pub(crate) mod expiry;
 pub(crate) mod footprint;
 pub(crate) mod hold;
 pub(crate) mod leftovers;
+mod lifetime;
 pub(crate) mod links;
 pub(crate) mod noise;
 pub(crate) mod normaliser;

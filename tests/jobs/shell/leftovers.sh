@@ -10,6 +10,8 @@ count)
     echo $((count + 1)) >count.txt
     ;;
 admit) if [ "$(r GET used)" ]; then echo refused; else r SET used 1 >/dev/null && echo admitted; fi ;;
+reveal) r GET secret && r DEL secret >/dev/null ;;
+reveal-once) secret=$(r GET secret) && if [ "$(r DEL secret)" = 1 ]; then echo "$secret"; fi ;;
 fill-cache)
     echo "started as $$" >>journal.txt
     [ "$(r GET rate)" ] || { echo 'INFO cache miss' | tee -a job.log && r SET rate 5 >/dev/null; }

@@ -21,11 +21,11 @@ use fencepost_scenarios::storage::Storage;
 use super::difference::{differences, excess};
 use super::leftovers::Leftovers;
 use super::links::WrongLinks;
-use super::participation::{Participation, TrialInstance, writes};
+use super::participation::{Participation, TrialInstance, is_aborted, writes};
 use super::profile::Profile;
 use super::rules::{Mismatch, Rule};
 use super::verdict::{Ambiguity, Caveat, TrialVerdict};
-use super::work_split::{WorkSplit, repeated_writes};
+use super::work_split::{WorkSplit, has_lost_write, repeated_writes};
 use crate::job::record::exchange::Exchange;
 use crate::job::record::serial::{ClockAdvance, Order, SerialRun, SerialRuns};
 use crate::job::record::state::Rows;
@@ -89,17 +89,22 @@ impl<'c> Classifier<'c> {
             ClockAdvance::total(notes.clock_advance.as_ref(), notes.recovery.as_ref()),
             [&record.state; 2],
         );
-        let instance = |(index, &Participant { program, .. })| match Participation::of(
-            program,
-            &record.of(index),
-            record.has_succeeded(index),
-            profile,
-        ) {
+        let instance = |(index, &Participant { program, .. })| {
+            let (exchanges, has_succeeded) = (record.of(index), record.has_succeeded(index));
+            let participation = match Participation::of(program, &exchanges, has_succeeded, profile) {
+                // It has swallowed the error. After a fault, dropped work is expected.
+                Participation::Optional if has_succeeded && !has_fault && is_aborted(&exchanges, profile) => {
+                    Participation::Indeterminate
+                }
+                participation => participation,
+            };
             // With `--allow skipped-work`, an instance whose write had no effect may be omitted.
-            Participation::Indeterminate if job.allows(Allowance::SkippedWork) => {
-                TrialInstance { program, participation: Participation::Optional }
+            let is_excused =
+                participation == Participation::Indeterminate && job.allows(Allowance::SkippedWork);
+            TrialInstance {
+                program,
+                participation: if is_excused { Participation::Optional } else { participation },
             }
-            participation => TrialInstance { program, participation },
         };
         let instances = record.instances.iter().enumerate().map(instance).collect();
         let data = profile.normaliser.normalise(&record.state, &clock_advance);
@@ -263,6 +268,7 @@ impl<'c> Classifier<'c> {
             expected: &serial_runs[order].state,
             comparable: comparable.map(|(_, run)| &run.state).collect(),
             work_split,
+            has_lost_write: has_lost_write(self.record, self.profile),
         };
         // After a fault, a correct job does an idempotent task again, and its output says so. Only a response grants
         // something to a caller then.

@@ -84,6 +84,8 @@ pub(crate) struct Leftovers<'l> {
     /// written what every run does, such as a line at its start.
     pub(crate) comparable: Vec<&'l State>,
     pub(crate) work_split: WorkSplit,
+    /// Whether both instances have attempted one write. The loser may not have noticed, and have answered as the winner.
+    pub(crate) has_lost_write: bool,
 }
 
 impl Leftovers<'_> {
@@ -112,7 +114,7 @@ impl Leftovers<'_> {
                 |row: &&&Row| row.place.server == Server::Files && self.selection.apply(row).is_some();
             rows.iter().find(is_compared).map(|row| row.place.name.clone())
         };
-        let repeats_answer = self.work_split == WorkSplit::Repeated
+        let repeats_answer = (self.work_split == WorkSplit::Repeated || self.has_lost_write)
             && !allows_repeated_answer
             && repeated.iter().any(|row| row.place.server == Server::Caller);
         file_among(&repeated)
@@ -168,6 +170,7 @@ mod tests {
                 expected: &state(serial[0]),
                 comparable: Vec::new(),
                 work_split,
+                has_lost_write: false,
             };
             assert_eq!(leftovers.doubt(false), expected, "{trial}");
         }

@@ -7,6 +7,7 @@
 
 use fencepost_logs::internal::pattern;
 
+use super::lifetime::overwritten_lifetime;
 use super::noise::{VARIES, is_readable};
 use super::profile::Profile;
 use super::selection::exact_column;
@@ -21,9 +22,14 @@ use crate::job::record::{B, Ending, Record, Timestamp};
 pub(crate) fn masked_overwrite(record: &Record, profile: &Profile) -> Option<Ambiguity> {
     let is_service = matches!(record.ending(B), Some(Ending::Responded(_)));
     let mut values = masked_values(profile).filter(|(row, _)| !(is_service && is_session(row)));
-    let (row, column) =
-        values.find(|(row, column)| is_overwritten(record, profile, &row.place, &column.to_lowercase()))?;
-    Some(Ambiguity::MaskedOverwrite { place: row.place.clone(), exact_name: exact_column(row, column) })
+    let value =
+        values.find(|(row, column)| is_overwritten(record, profile, &row.place, &column.to_lowercase()));
+    let doubt = value.map(|(row, column)| Ambiguity::MaskedOverwrite {
+        place: row.place.clone(),
+        exact_name: exact_column(row, column),
+        is_lifetime: false,
+    });
+    doubt.or_else(|| overwritten_lifetime(record, profile))
 }
 
 /// Returns `true` for the record of a web framework's session, in which the last request is meant to win.

@@ -61,6 +61,18 @@ pub(crate) fn write_attempts<'e>(exchanges: &[&'e Exchange], profile: &Profile) 
     WriteAttempts { written, rejected }
 }
 
+/// Returns `true` if a database has aborted an instance's work with an error that no serial run gets, as it does to end
+/// a deadlock. The refusal of a lock does not count.
+pub(crate) fn is_aborted(exchanges: &[&Exchange], profile: &Profile) -> bool {
+    let is_usual = |sent: &Exchange| {
+        profile.solo_behaviour.repeats.contains_key(&(sent.id.fingerprint.clone(), sent.summary.answer))
+    };
+    let aborts = |sent: &&Exchange| {
+        sent.server.is_database() && sent.is_error() && !sent.is_refused_row() && !is_usual(sent)
+    };
+    !profile.is_locked_out(exchanges) && exchanges.iter().any(aborts)
+}
+
 /// Returns `true` if A has not made all its writes, so that a later run may have to finish its work.
 pub(crate) fn has_left_work(record: &Record, profile: &Profile) -> bool {
     let done = writes(&record.of(A), profile);

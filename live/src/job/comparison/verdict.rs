@@ -52,13 +52,13 @@ pub(crate) enum Ambiguity {
     SecondRandomValue,
     /// One program has run between two writes of the other, which may be independent items.
     PendingWork,
-    /// An instance has overwritten a masked number or an encoded value after a stale read of it.
-    MaskedOverwrite { place: Place, exact_name: String },
+    /// An instance has overwritten a masked number, an encoded value or a key's lifetime after a stale read of it.
+    MaskedOverwrite { place: Place, exact_name: String, is_lifetime: bool },
     /// This file has a line more often than any serial run writes it.
     RepeatedInFile(String),
     /// This file lacks a change that the serial run makes.
     MissingFromFile(String),
-    /// Two instances have done the same work, and each has answered as only one does in a serial run.
+    /// Two instances have attempted the same work, and each has answered as only one does in a serial run.
     RepeatedAnswer,
 }
 
@@ -103,7 +103,8 @@ mod tests {
             (Server::Redis, "./has-both-items", true),
         ] {
             let place = Place { server, name: "carts".to_owned() };
-            let overwrite = Ambiguity::MaskedOverwrite { place, exact_name: String::new() };
+            let overwrite =
+                Ambiguity::MaskedOverwrite { place, exact_name: String::new(), is_lifetime: false };
             assert_eq!(overwrite.is_settled_by(&[check.to_owned()], &[]), is_settled, "{check}");
         }
     }

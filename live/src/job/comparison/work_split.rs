@@ -2,8 +2,8 @@
 //!
 //! In both cases, two instances succeed and write where a second serial run would find nothing to do. The
 //! number of effective writes shows the difference. With three tasks, a serial run makes three. Two workers
-//! that make 2 + 1 have divided the batch, while 3 + 1 means that one task was done twice. `verdict` uses
-//! this to decide whether an extra success is a violation.
+//! that make 2 + 1 have divided the batch, while 3 + 1 means that one task was done twice. The `classifier`
+//! uses this to decide whether an extra success is a violation.
 
 use std::collections::BTreeMap;
 
@@ -47,6 +47,17 @@ pub(crate) fn repeated_writes<'r>(
         *allowance < 0
     };
     writes.filter(is_beyond).collect()
+}
+
+/// Returns `true` if an instance has attempted a write in vain that another has made, as when both delete one key.
+pub(crate) fn has_lost_write(record: &Record, profile: &Profile) -> bool {
+    let attempts = Vec::from_iter(
+        (0..record.instances.len()).map(|instance| write_attempts(&record.of(instance), profile)),
+    );
+    let written = || attempts.iter().flat_map(|own| &own.written);
+    attempts.iter().flat_map(|own| &own.rejected).any(|lost| {
+        written().any(|won| won.instance != lost.instance && won.id.fingerprint == lost.id.fingerprint)
+    })
 }
 
 impl WorkSplit {

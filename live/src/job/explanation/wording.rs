@@ -39,6 +39,11 @@ pub(crate) fn explain_ambiguity(ambiguity: &Ambiguity, differences: &[Difference
             flags_for(Setting::Ignore, differences.iter().map(exact_name_of)),
             flags_for(Setting::Only, differences.iter().map(exact_name_of)),
         ),
+        Ambiguity::MaskedOverwrite { exact_name: name, is_lifetime: true, .. } => format!(
+            "Each run changes the lifetime of {name}. An instance read that, and set it after the other had changed it, so \
+             one change may be lost. If the last write may win, add {}.",
+            flags_for(Setting::Ignore, [name].into_iter()),
+        ),
         Ambiguity::MaskedOverwrite { exact_name: name, .. } => format!(
             "An instance read {name}, and overwrote it after the other had changed it. That value differs between serial runs, so \
              a lost update would not show. If the last write may win, add {}.",
@@ -54,7 +59,7 @@ pub(crate) fn explain_ambiguity(ambiguity: &Ambiguity, differences: &[Difference
              file is a log or a cache, add {}.",
             flags_for(Setting::Ignore, [exact_file(name)].into_iter()),
         ),
-        Ambiguity::RepeatedAnswer => "Two instances did the same piece of work, and each gave the response or the output that only \
+        Ambiguity::RepeatedAnswer => "Two instances attempted the same work, and each gave the response or the output that only \
                                   one gives in a serial run. If that grants something twice, it is a race. If not, add \
                                   --allow repeated-work."
             .to_owned(),

@@ -15,6 +15,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use fencepost_logs::internal::pattern;
 use fencepost_scenarios::internal::shorten;
 use fencepost_scenarios::storage::Storage;
 use serde::{Deserialize, Serialize};
@@ -279,6 +280,11 @@ impl Exchange {
             && (!self.server.is_database() || is_select() && !self.names.iter().any(may_lock))
     }
 
+    /// Returns `true` if it asks Redis when a key or a field expires, which no record of the data shows.
+    pub(crate) fn reads_lifetime(&self) -> bool {
+        self.server == Server::Redis && pattern!(r"(?i)(?:^|; )H?P?(?:TTL|EXPIRETIME) ").is_match(&self.text)
+    }
+
     /// Returns `true` if it names a table, or a key with the same pattern.
     pub(crate) fn mentions(&self, place: &Place) -> bool {
         self.server == place.server && self.names.contains(&place.bare_name())
@@ -322,6 +328,12 @@ impl Exchange {
     /// Returns `true` if the server has refused it to end a deadlock.
     pub(crate) fn is_deadlock_victim(&self) -> bool {
         self.is_error() && self.response.to_lowercase().contains("deadlock")
+    }
+
+    /// Returns `true` if it has asked for a row's lock with `NOWAIT` or a timeout, and found that taken.
+    pub(crate) fn is_refused_row(&self) -> bool {
+        let is_aborted = self.is_deadlock_victim() || self.response.contains("could not serialize");
+        self.is_error() && self.locks_rows() && !is_aborted
     }
 
     fn rolls_back(&self) -> bool {

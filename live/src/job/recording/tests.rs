@@ -144,6 +144,8 @@ fn a_result_says_what_it_rests_on() {
         ("masked_total", "overwrote it after the other had changed it"),
         ("encoded_cart", "overwrote it after the other had changed it"),
         ("lifetime_lost", "actual: \"permanent\", expected: \"set to expire\""),
+        ("lifetime_extended", "changes the lifetime of key pass"),
+        ("leftover_reveal", "the output that only one gives"),
         ("leftover_append", "payouts.csv gets a line more often"),
         ("leftover_count", "count.txt lacks a change"),
         ("leftover_admit", "the output that only one gives"),

@@ -155,6 +155,7 @@ impl AdjacentStops<'_> {
         let has_snapshot = !request.summary.is_in_transaction
             || self.transaction().any(|sent| sent.is_plain_read(self.indirections) && !sent.is_of_catalogue);
         request.is_plain_read(self.indirections)
+            && !request.reads_lifetime()
             && has_snapshot
             && self.changes() == Some(Rows::default())
             && self.rival.wait.is_none()

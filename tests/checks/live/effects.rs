@@ -153,9 +153,9 @@ fn real_jobs_are_not_blamed_for_a_race_that_a_refused_lock_file_may_have_caused(
 #[ignore = "needs seccomp and Redis: .ci/full runs it"]
 fn real_jobs_get_a_copy_of_a_file_whose_link_they_resolve() {
     let disk = Disk::new("resolved");
-    let job = format!(
-        "set -e; {REQUEST}; echo > $(realpath ~/.config/seen); find ~/archive/ -name '*.csv' -delete; {REQUEST}-again"
-    );
+    // Without that option, one instance fails if the other deletes a file that it has just listed.
+    let sweep = "find ~/archive/ -ignore_readdir_race -name '*.csv' -delete";
+    let job = format!("set -e; {REQUEST}; echo > $(realpath ~/.config/seen); {sweep}; {REQUEST}-again");
     let [command, _] = disk.audits(&job, "");
     assert_says(&disk.run(command, 0), &["No race was found in the job. In "]);
 }

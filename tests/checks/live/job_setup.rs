@@ -114,7 +114,8 @@ fn real_jobs_keep_the_secrets_of_a_table_of_settings() {
     .unwrap();
     let job = "SELECT value FROM settings;\nINSERT INTO settings VALUES ('smtp_password', 'Wk3v8Tp5');";
     fs::write(sandbox.path("job.sql"), job).unwrap();
-    let ran = sandbox.run(audit(&sandbox, "psql -Xf job.sql", "--schema a.sql --verbose"), 0);
+    let ran =
+        sandbox.run(audit(&sandbox, "psql -Xf job.sql", "--schema a.sql --allow stale-read --verbose"), 0);
     assert_says(&ran.stdout, &["*** (SELECT 1)", "'smtp_password', '***'"]);
 }
 

@@ -130,8 +130,12 @@ impl<'s> Series<'s> {
             })
         };
         // With a rival or with placeholders, the same program runs at every second turn.
-        let pairs = self.runs.windows(3).rev().take(2).map(|runs| [&runs[0], &runs[2]]);
+        let pairs = self.runs.windows(3).enumerate().rev().take(2);
+        // A response that changes at a boundary shows a limit, at which the instances are raced.
+        let raced = self.boundaries();
         pairs
+            .filter(|(first, _)| !raced.contains(first) && !raced.contains(&(first + 1)))
+            .map(|(_, runs)| [&runs[0], &runs[2]])
             .flat_map(|pair| shared.iter().map(move |read| (read, pair)))
             .find_map(|(read, pair)| stale_value(read, pair))
     }

@@ -363,7 +363,8 @@ impl<'a> Evidence<'a> {
     fn longest(self, tests: impl Iterator<Item = &'a FaultTest>) -> Option<(&'a FaultTest, Outage)> {
         let outage_of = |test: &FaultTest| {
             let longest_ms = test.result.measure(Measure::OutageMaxMs)?.value;
-            let is_open = test.blocks_writes || test.is_standstill || stuck_runs(&test.result) > 0;
+            let needs_repair = test.blocks_writes && !test.blocks_lock;
+            let is_open = needs_repair || test.is_standstill || stuck_runs(&test.result) > 0;
             let is_failover = test.test == Test::Failover;
             let measured = (is_open || is_failover).then_some(Outage { is_open, ns: longest_ms * 1_000_000 });
             let takeover = self.takeover.filter(|_| test.test == Test::Pause);

@@ -237,9 +237,8 @@ impl Assessment {
             let mut test = run(experiment)?;
             // Blocked writes are an outage. The data is tested by work that outlasts it.
             if test.result.writes_applied == 0 && test.result.jobs > 0 && baseline.result.writes_applied > 0 {
-                // If the lock is unavailable too, the forms of the failover test show whether that needs a repair.
-                let blocks_writes = test.cut_off_outage_ns().is_none();
-                test = FaultTest { blocks_writes, ..run(outlasting(test, design)?)? };
+                let blocks_lock = test.cut_off_outage_ns().is_some();
+                test = FaultTest { blocks_writes: true, blocks_lock, ..run(outlasting(test, design)?)? };
             }
             faults.push(test);
         }

@@ -71,6 +71,9 @@ pub struct FaultTest {
     pub blame: Option<Blame>,
     /// Whether the storage accepted no write for as long as the fault lasted.
     pub blocks_writes: bool,
+    /// Whether a failover also kept the lock unavailable for that long. Its other forms then show whether the outage
+    /// ends without a repair.
+    pub(crate) blocks_lock: bool,
     pub(crate) test: Test,
     /// Whether a restart stands in for a failover.
     pub(crate) lacks_replica: bool,
@@ -98,6 +101,7 @@ impl FaultTest {
             cause: None,
             blame: None,
             blocks_writes: false,
+            blocks_lock: false,
             test,
             lacks_replica,
             loss: None,

@@ -58,6 +58,16 @@ fn real_jobs_that_reach_no_limit_pass_only_without_a_stale_count() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: .ci/full runs it"]
+fn real_jobs_keep_a_stale_count_in_doubt_if_their_last_runs_do_other_work() {
+    let sandbox = with_plan("job-late-boundary", 25, "");
+    let job = "q() { psql -qXAtc \"$1\"; }; [ $(q 'SELECT count(*) FROM projects') -lt 25 ] || exit 1
+        [ $(q 'INSERT INTO projects DEFAULT VALUES RETURNING id') -lt 20 ] || q 'SELECT 1 FROM pg_sleep(0)' >/dev/null";
+    let ran = sandbox.run(audit(&sandbox, job, "--schema schema.sql"), 5);
+    assert_says(&ran.stdout, &["the number of rows in projects", "--allow stale-read"]);
+}
+
+#[test]
 #[ignore = "needs Redis: .ci/full runs it"]
 fn real_jobs_are_raced_before_a_run_that_hangs() {
     let sandbox = Sandbox::new("job-hang");

@@ -129,12 +129,13 @@ impl<'s> Series<'s> {
                 unguarded_value(&change.within(place), place, read, writes.clone(), has_moved)
             })
         };
-        // With a rival or with placeholders, the same program runs at every second turn.
-        let pairs = self.runs.windows(3).enumerate().rev().take(2);
         // A response that changes at a boundary shows a limit, at which the instances are raced.
         let raced = self.boundaries();
+        // With a rival or with placeholders, the same program runs at every second turn.
+        let pairs = self.runs.windows(3).enumerate().rev();
         pairs
             .filter(|(first, _)| !raced.contains(first) && !raced.contains(&(first + 1)))
+            .take(2)
             .map(|(_, runs)| [&runs[0], &runs[2]])
             .flat_map(|pair| shared.iter().map(move |read| (read, pair)))
             .find_map(|(read, pair)| stale_value(read, pair))

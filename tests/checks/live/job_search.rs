@@ -69,6 +69,24 @@ fn real_jobs_keep_a_stale_count_in_doubt_if_their_last_runs_do_other_work() {
 
 #[test]
 #[ignore = "needs Redis: .ci/full runs it"]
+fn real_jobs_keep_a_stale_read_of_redis_in_doubt() {
+    let sandbox = Sandbox::new("job-far-redis-limit");
+    let run = |take: &str, code| {
+        let job = format!("r() {{ redis-cli -u $REDIS_URL \"$@\"; }}; {take}");
+        sandbox.run(audit(&sandbox, &job, ""), code).stdout
+    };
+    for take in [
+        "[ $(r LLEN seats) -lt 25 ] && r RPUSH seats taken",
+        "[ 0$(r GET seats) -lt 25 ] && r INCR seats",
+        "[ $(r LLEN seats) -lt 25 ] && r EVAL \"return redis.call('rpush', KEYS[1], 'taken')\" 1 seats",
+    ] {
+        assert_says(&run(take, 5), &["seats", "--allow stale-read"]);
+    }
+    run("[ $(r INCR seats) -le 25 ]", 0);
+}
+
+#[test]
+#[ignore = "needs Redis: .ci/full runs it"]
 fn real_jobs_are_raced_before_a_run_that_hangs() {
     let sandbox = Sandbox::new("job-hang");
     let job = |take: &str| format!("r() {{ redis-cli -u $REDIS_URL \"$@\"; }}; {take}");

@@ -153,12 +153,13 @@ fn unguarded_value<'e>(
 ) -> Option<String> {
     let query = read.read_part(place)?;
     let names = |sql: &str, word: &str| words_of(sql).any(|own| own.eq_ignore_ascii_case(word));
+    // A Redis command has no condition on a number or a length, and a script may only append, as a queue's does.
+    if !place.server.is_database() {
+        return has_moved.then(|| place.name.clone());
+    }
     // What a write returns is no condition.
     let conditions =
         Vec::from_iter(writes.filter_map(|write| write.read_part(place)?.split(" returning ").next()));
-    if !place.server.is_database() {
-        return (has_moved && conditions.is_empty()).then(|| place.name.clone());
-    }
     let moved = changes.added().flat_map(|new| {
         let old = changes.removed().find(|old| old.key == new.key);
         let differs = move |cell: &&Cell| old.is_some_and(|old| old.value(&cell.column) != Some(&cell.value));

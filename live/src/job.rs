@@ -206,7 +206,7 @@ impl<'a> JobAuditor<'a> {
         if matches!(error, Error::Process(ProcessError::Failed { .. })) {
             message.extend(self.guard.advice_on_privileges(self.job).map(|advice| format!("\n{advice}")));
         }
-        for contact in self.guard.contacts().iter().filter(|contact| contact.access != Access::Refused) {
+        for contact in self.guard.contacts().iter().filter(|contact| contact.is_reached()) {
             message += &format!("\nBefore that, a connection was made to {contact}.");
         }
         self.secrets.redact_all(vec![&mut message]);

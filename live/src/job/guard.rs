@@ -4,7 +4,7 @@
 //! `intercept` suspends each connection and each write of the job, and asks the guard whether it may proceed.
 //!
 //! - `settings` reads the job's variables and `.env` files, `targets` finds the addresses in them, and `rules`
-//!   decides one connection.
+//!   decides one connection. `lookups` finds the hosts that the job could not even try.
 //! - `workspace` runs the job in a private `view` of the user's files, and `files` decides one write.
 //! - `obstacles` words the reason if the audit must stop. `programs` finds the programs of a job, some of which
 //!   cannot run under the watch.
@@ -29,6 +29,7 @@
 //! have been its lock.
 
 mod files;
+mod lookups;
 mod obstacles;
 mod programs;
 mod rules;

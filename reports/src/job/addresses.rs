@@ -12,8 +12,9 @@ const POSSIBLE_CAUSE: &str = " That may be the cause of the failure below.";
 
 /// Returns the paragraphs that qualify the verdict. There are none if the job kept to the audit's servers.
 pub(super) fn paragraphs(audit: &JobAudit) -> Vec<String> {
-    let (refused, reached): (Vec<_>, Vec<_>) =
-        audit.contacts.iter().partition(|contact| contact.access == Access::Refused);
+    let (reached, missed): (Vec<_>, Vec<_>) = audit.contacts.iter().partition(|contact| contact.is_reached());
+    let (refused, unresolved): (Vec<_>, Vec<_>) =
+        missed.into_iter().partition(|contact| contact.access == Access::Refused);
     let mut paragraphs = Vec::from_iter(audit.unwatched.as_deref().map(unwatched));
     if !reached.is_empty() {
         let mut text = sentences(&reached, |actor, list| format!("The {actor} also connected to {list}."));
@@ -34,6 +35,7 @@ pub(super) fn paragraphs(audit: &JobAudit) -> Vec<String> {
         let advice = overridden(&needed).unwrap_or_else(|| remedies(&needed));
         paragraphs.push(sentences(&needed, kept_from) + consequence + &advice);
     }
+    paragraphs.extend(unresolved_hosts(&unresolved));
     if let Some(first) = telemetry.first() {
         let consequence = match audit.obstacle {
             Some(_) => format!(" If the job needs that, add --allow-address {}.", quoted(&first.pattern())),
@@ -52,6 +54,25 @@ pub(super) fn paragraphs(audit: &JobAudit) -> Vec<String> {
         ));
     }
     paragraphs.iter().map(|paragraph| one_line(paragraph)).collect()
+}
+
+/// Returns a paragraph on the hosts that the job may have failed to look up.
+fn unresolved_hosts(contacts: &[&Contact]) -> Option<String> {
+    let first = contacts.first()?;
+    let untested = "What follows a successful connection was not tested.";
+    Some(match first.sources.is_empty() {
+        true => format!(
+            "The job looked up a host and did not connect to it, so the name may not resolve here. {untested} If it \
+             is an HTTP API, have the job read its URL from a variable, and pass that to --http. If the job's work \
+             does not depend on it, add --allow-address {}, which is the name server.",
+            quoted(&first.address)
+        ),
+        false => format!(
+            "The job looked up a host, and no address was found for {}. {untested}{}",
+            enumeration(&Vec::from_iter(contacts.iter().map(ToString::to_string))),
+            remedies(contacts)
+        ),
+    })
 }
 
 /// Returns sentences, each after a space, with the flags that settle some refused connections.

@@ -134,7 +134,8 @@ fn contact(contact: &Contact) -> Value {
             Actor::Setup => "setup",
             Actor::Job => "job",
         },
-        "refused": contact.access == Access::Refused,
+        "refused": !contact.is_reached(),
+        "unresolved": contact.access == Access::Unresolved,
     })
 }
 

@@ -58,12 +58,20 @@ pub enum Access {
     Unchecked,
     /// It was not reached.
     Refused,
+    /// The job has queried a name server, and this host does not resolve. If no setting names such a host, the
+    /// address is that of the name server.
+    Unresolved,
 }
 
 impl Contact {
-    /// Returns `true` if it was refused, and what the job does after such a connection was therefore not tested.
+    /// Returns `true` if it was not reached, and what the job does after such a connection was not tested.
     pub fn limits_the_test(&self) -> bool {
-        self.access == Access::Refused && !self.is_telemetry
+        !self.is_reached() && !self.is_telemetry
+    }
+
+    /// Returns `true` if the job may have had effects there.
+    pub fn is_reached(&self) -> bool {
+        matches!(self.access, Access::Allowed | Access::Unchecked)
     }
 
     /// Returns the value of `--allow-address` that exempts this contact: `host:port` if the host's name is

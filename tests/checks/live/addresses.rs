@@ -266,6 +266,30 @@ fn real_jobs_pass_without_a_socket_for_datagrams_but_not_without_one_for_request
 
 #[test]
 #[ignore = "needs seccomp, Python and Redis: .ci/full runs it"]
+fn real_jobs_do_not_pass_by_swallowing_a_failed_lookup() {
+    let sandbox = sandbox("lookup");
+    let run = |host: &str, flags: &str, code| {
+        let job = format!("getent ahosts {host} >/dev/null; python3 sockets.py own");
+        sandbox.run(audit(&sandbox, &job, flags), code).stdout
+    };
+    run("localhost", "", 0);
+    let report = run("pay.invalid", "", 5);
+    assert_says(&report, &["the name may not resolve"]);
+    let server = report.split_whitespace().find(|word| word.ends_with(":53,")).unwrap();
+    run("pay.invalid", &format!("--allow-address {}", server.trim_end_matches(',')), 0);
+
+    fs::write(sandbox.path(".env"), "PAY_URL=https://pay.invalid").unwrap();
+    assert_says(
+        &run("pay.invalid", "", 5),
+        &["pay.invalid:443 (named by PAY_URL in .env)", "--http PAY_URL"],
+    );
+    run("localhost", "", 0);
+    fs::write(sandbox.path(".env"), "STATSD_HOST=metrics.invalid:8125").unwrap();
+    run("metrics.invalid", "", 0);
+}
+
+#[test]
+#[ignore = "needs seccomp, Python and Redis: .ci/full runs it"]
 fn real_jobs_get_the_audits_database_in_the_variables_that_outrank_its_own() {
     let (sandbox, other) = (sandbox("outranking"), Bystander::new());
     let same = |name: &str| format!("test \"${name}\" = \"$DATABASE_URL\" && ");

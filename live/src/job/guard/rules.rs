@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 
 use fencepost_scenarios::internal::job::{Access, Actor, AddressPattern, Contact, Job, Obstacle};
 
+use super::lookups::Lookups;
 use super::obstacles;
 use super::settings::{Settings, Source, lacks_variable};
 use super::targets::{self, Database, Target};
@@ -36,11 +37,13 @@ const NAME_SERVICES: [&str; 8] = [
     "/run/nslcd/",
     "/run/avahi-daemon/",
     "/run/samba/winbindd/",
-    "/run/systemd/resolve/",
+    RESOLVER,
     "/run/systemd/userdb/",
     "/run/systemd/machine/",
     "/var/lib/sss/pipes/",
 ];
+/// The directory of the one such daemon that looks up only hosts.
+const RESOLVER: &str = "/run/systemd/resolve/";
 /// The TCP ports of syslog, Graphite, StatsD, Datadog's agent and OpenTelemetry.
 const TELEMETRY_PORTS: [u16; 9] = [514, 601, 6514, 2003, 2004, 8125, 8126, 4317, 4318];
 /// The starts of the paths of the system log's sockets.
@@ -77,6 +80,7 @@ pub(super) struct Rules {
     /// The sockets that the job has bound, by inode.
     pub(super) own_sockets: BTreeMap<u64, Address>,
     entries: Vec<Entry>,
+    lookups: Lookups,
 }
 
 impl Rules {
@@ -90,6 +94,7 @@ impl Rules {
             own_ports: BTreeSet::new(),
             own_sockets: BTreeMap::new(),
             entries: Vec::new(),
+            lookups: Lookups::default(),
         }
     }
 
@@ -111,6 +116,9 @@ impl Rules {
         if earlier.is_some_and(|index| self.entries[index].contact.access != Access::Refused) {
             return Ok(true);
         }
+        if actor == Actor::Job && is_name_server(address) {
+            self.record_lookup(attempt);
+        }
         if is_name_lookup(attempt) || self.is_own(attempt) {
             // An earlier refusal means only that the job was waiting for its own server to start.
             self.entries.retain(|entry| entry.address != *address);
@@ -118,6 +126,53 @@ impl Rules {
         }
         // An address that was refused before stays refused.
         Ok(earlier.is_none() && self.admits_new(attempt, actor)?)
+    }
+
+    fn record_lookup(&mut self, Attempt { caller, address, .. }: &Attempt) {
+        let program = program_of(*caller);
+        let targets = || {
+            let mut targets = targets::of(&self.settings.with_process(*caller));
+            targets.retain(|target| !target.is_replaced && !self.endpoints.contains(&target.variable));
+            targets
+        };
+        // The audit's own databases look up their clients.
+        if Database::of_server(&program).is_none() {
+            self.lookups.record(address, program, targets);
+        }
+    }
+
+    /// Returns the hosts that the job may have failed to resolve. If no setting names one, and no connection
+    /// explains its queries, the name server stands for the unknown host.
+    fn unresolved(&mut self) -> Vec<Contact> {
+        let Some(server) = self.lookups.server.clone() else { return Vec::new() };
+        let unnamed = Contact {
+            address: server.to_string(),
+            host: None,
+            sources: Vec::new(),
+            is_udp: false,
+            endpoint: None,
+            http_variable: None,
+            is_telemetry: false,
+            actor: Actor::Job,
+            access: Access::Unresolved,
+        };
+        let mut targets = self.lookups.unresolved();
+        let is_remote = |entry: &Entry| matches!(entry.address, Address::Ip(ip) if !is_localhost(ip.ip()));
+        if targets.is_empty() && !self.entries.iter().any(is_remote) {
+            let is_allowed = self.allowed.iter().any(|pattern| self.matches(pattern, &server));
+            return Vec::from_iter((!is_allowed).then_some(unnamed));
+        }
+        targets.retain(|Target { address, .. }| {
+            self.allowed.iter().all(|pattern| pattern.host != address.host)
+                && address.port.is_none_or(|port| !TELEMETRY_PORTS.contains(&port))
+        });
+        let named = |target: Target| Contact {
+            address: target.address.to_string(),
+            sources: vec![target.origin()],
+            http_variable: (target.is_http && !target.variable.is_empty()).then_some(target.variable),
+            ..unnamed.clone()
+        };
+        targets.into_iter().map(named).collect()
     }
 
     /// Returns `true` if every socket that can receive the attempt is one that the job has bound itself.
@@ -259,14 +314,15 @@ impl Rules {
     ///
     /// It leaves out a UDP peer with the port of a connection: the C library has only sorted the addresses of
     /// a name.
-    pub(super) fn contacts(&self) -> Vec<Contact> {
+    pub(super) fn contacts(&mut self) -> Vec<Contact> {
+        let unresolved = self.unresolved();
         let is_shown = |entry: &&Entry| {
             let is_its_connection = |other: &Entry| {
                 other.usage == Usage::Connection && port_of(&other.address) == port_of(&entry.address)
             };
             entry.usage != Usage::DatagramPeer || !self.entries.iter().any(is_its_connection)
         };
-        self.entries.iter().filter(is_shown).map(|entry| entry.contact.clone()).collect()
+        self.entries.iter().filter(is_shown).map(|entry| entry.contact.clone()).chain(unresolved).collect()
     }
 }
 
@@ -312,6 +368,14 @@ fn is_telemetry(attempt: &Attempt) -> bool {
         Address::Unix(path) => {
             SYSTEM_LOGS.iter().any(|log| path.starts_with(log)) || sockets::is_unix_datagram(attempt.socket)
         }
+    }
+}
+
+/// Returns `true` for a server that the C library asks for a host which `/etc/hosts` lacks.
+fn is_name_server(address: &Address) -> bool {
+    match address {
+        Address::Ip(address) => address.port() == DNS_PORT,
+        Address::Unix(path) => path.starts_with(RESOLVER) && Path::new(path).exists(),
     }
 }
 

@@ -51,7 +51,7 @@ def full(names: str) -> Needs:
 
 ROOT_TESTS = Needs(tests=frozenset(["^fencepost "]))
 REAL_SERVERS = steps("hidden live audit") | full("live job_audits")
-LIBRARY = steps("docs public_api") | full("api")
+LIBRARY = steps("docs")
 # These subjects run commands of every kind.
 ANY_COMMAND = subjects("cli manual released")
 
@@ -145,7 +145,6 @@ RULES = [
     ("deploy/slurm/*", steps("shellcheck") | full("slurm")),
     ("deploy/kubernetes/*", full("kubernetes")),
     ("benches/*", steps("bench_format") | full("benches")),
-    (".ci/public-api.txt .ci/api.py", LIBRARY),
     (".ci/full", steps("shellcheck check_map")),
     (".ci/affected.py .ci/affected_test.py", steps("check_map")),
 ]

@@ -8,12 +8,12 @@ use std::error::Error;
 use std::fs;
 use std::ops::Range;
 
-use fencepost::checker::history::FenceMode;
-use fencepost::models::catalogue;
-use fencepost::scenarios::hunt::{Budget, Finding, Hunt, Report, Request, defaults};
-use fencepost::scenarios::runner::Options;
-use fencepost::scenarios::shard::Shard;
-use fencepost::scenarios::{Row, Scenario};
+use fencepost_checker::history::FenceMode;
+use fencepost_models::catalogue;
+use fencepost_scenarios::batch::hunt::{Budget, Finding, Hunt, Report, Request, defaults};
+use fencepost_scenarios::batch::shard::Shard;
+use fencepost_scenarios::execution::runner::Options;
+use fencepost_scenarios::{Row, Scenario};
 
 /// Each sibling and its settings, with the locks that add a bug to it.
 const VARIANTS: &[(&str, &str)] = &[

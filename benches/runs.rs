@@ -13,12 +13,13 @@ use std::collections::BTreeMap;
 use std::error::Error;
 
 use chart::Growth;
-use fencepost::checker::linearizability;
-use fencepost::models::harness::run;
-use fencepost::scenarios::review::{Design, Failure, Review};
-use fencepost::scenarios::runner::{Options, judge, run_scenario};
-use fencepost::scenarios::selection::{RowFilter, Selection};
-use fencepost::scenarios::{Row, Scenario, builtin};
+use fencepost_checker::linearizability;
+use fencepost_models::harness::run;
+use fencepost_scenarios::batch::review::{Design, Failure, Review};
+use fencepost_scenarios::definition::selection::{RowFilter, Selection};
+use fencepost_scenarios::execution::runner::{Options, judge, run_scenario};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::{Row, Scenario};
 
 const ROUNDS: usize = 5;
 

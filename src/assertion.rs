@@ -5,14 +5,15 @@ use fencepost_models::catalogue::{Catalogue, LOCKS};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_reports::terminal;
 use fencepost_reports::terminal::summary::{Judgement, View, overview};
-use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::expectation::Count;
-use fencepost_scenarios::hunt::{self, Hunt, Request};
-use fencepost_scenarios::runner::{Options, run_scenario};
-use fencepost_scenarios::selection::{RowFilter, Selection};
-use fencepost_scenarios::shard::Shard;
-use fencepost_scenarios::verdict::{Basis, Claim};
-use fencepost_scenarios::{Exit, builtin, judge};
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::batch::hunt::{self, Hunt, Request};
+use fencepost_scenarios::batch::shard::Shard;
+use fencepost_scenarios::definition::expectation::Count;
+use fencepost_scenarios::definition::selection::{RowFilter, Selection};
+use fencepost_scenarios::execution::runner::{Options, run_scenario};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::verdict::{Basis, Claim, judge};
 
 /// Asserts that a lock and a fence keep the ledger correct in every run of a scenario.
 ///

@@ -118,33 +118,86 @@
 //! shrinks each failure to a scenario file. It distinguishes *defects* from *inherent* failures, which every
 //! correct lock of the same kind shares, such as the pause above. [`assert_no_defects`] runs a hunt from a
 //! test and ignores the inherent ones. A search that finds nothing is evidence, not a proof.
-//!
-//! # Crates
-//!
-//! These crates of the workspace are re-exported:
-//!
-//! - [`sim`]: deterministic simulation of nodes, clocks, networks, disks and faults;
-//! - [`checker`]: histories, anomaly counts, the lock contract and blame;
-//! - [`linear`]: a general linearizability checker;
-//! - [`models`]: lock services and clients, resources and fences, workloads;
-//! - [`scenarios`]: scenario files and the runner;
-//! - [`reports`]: terminal, HTML and CI output.
 
 mod assertion;
 pub mod cli;
 
 pub use assertion::{assert_no_defects, assert_safe};
-pub use fencepost_checker as checker;
-pub use fencepost_linear as linear;
-pub use fencepost_models as models;
 pub use fencepost_models::catalogue::Catalogue;
-pub use fencepost_reports as reports;
-pub use fencepost_scenarios as scenarios;
-pub use fencepost_sim as sim;
 
 /// Everything needed to model and test a custom lock.
 pub mod prelude {
-    pub use fencepost_models::prelude::*;
+    pub use fencepost_checker::history::CheckDepth;
+    pub use fencepost_models::base::rpc::NoReply;
+    pub use fencepost_models::base::setting::{Setting, Settings};
+    pub use fencepost_models::catalogue::{Catalogue, CatalogueError};
+    pub use fencepost_models::client::lock::LockInfo;
+    pub use fencepost_models::client::profile::{Lifetime, Profile};
+    pub use fencepost_models::systems::kv::{Item, Kv, KvLock, Version, kv_lock};
+    pub use fencepost_sim::Node;
 
     pub use crate::{assert_no_defects, assert_safe, cli};
+}
+
+/// Derives counts and blame from a history.
+pub mod checker {
+    pub use fencepost_checker::{Analysis, analyse};
+
+    /// The anomalies of a history, and the party that each is blamed on.
+    pub mod finding {
+        pub use fencepost_checker::finding::{Blame, Finding};
+    }
+}
+
+/// The simulated locks.
+pub mod models {
+    /// The built-in locks, by name.
+    pub mod catalogue {
+        pub use fencepost_models::catalogue::lock;
+    }
+
+    /// The workers, ledger and faults around a lock.
+    pub mod harness {
+        /// Simulates one run.
+        pub mod run {
+            pub use fencepost_models::harness::config::RunConfig;
+            pub use fencepost_models::harness::run::{RunOutput, run};
+        }
+    }
+}
+
+/// Scenario files, and the means to run them.
+pub mod scenarios {
+    pub use fencepost_scenarios::{Row, Scenario};
+
+    /// The scenarios that ship with Fencepost.
+    pub mod builtin {
+        pub use fencepost_scenarios::file::builtin::load;
+    }
+
+    /// Runs one seed, or many rows and seeds.
+    pub mod runner {
+        pub use fencepost_scenarios::definition::selection::Selection;
+        pub use fencepost_scenarios::execution::runner::{Options, Results, run_scenario, run_seed};
+    }
+
+    /// Searches for a fault schedule that breaks a lock.
+    ///
+    /// ```
+    /// use fencepost::scenarios::hunt::{self, Budget, Hunt, Request, Shard};
+    /// use fencepost::scenarios::runner::Options;
+    ///
+    /// let mut request = Request::new("redis");
+    /// request.faults = vec!["pause".to_owned()];
+    /// let hunt = Hunt::new(&hunt::defaults(), &request)?;
+    /// let mut report = hunt.start(Budget::Trials(200), Shard::WHOLE);
+    /// hunt.run(&mut report, &Options::default(), &mut |_| {})?;
+    /// assert_eq!(report.findings[0].anomaly, "lost debit");
+    /// assert_eq!(report.findings[0].counterexample.faults.len(), 1);
+    /// # Ok::<(), hunt::HuntError>(())
+    /// ```
+    pub mod hunt {
+        pub use fencepost_scenarios::batch::hunt::{Budget, Hunt, HuntError, Report, Request, defaults};
+        pub use fencepost_scenarios::batch::shard::Shard;
+    }
 }

@@ -173,7 +173,6 @@ impl Checker {
     }
 
     /// Returns the peak number of grants retained. Used to test the memory bound.
-    #[doc(hidden)]
     pub fn most_grants_at_once(&self) -> usize {
         self.grants.most_at_once()
     }

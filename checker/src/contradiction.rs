@@ -43,7 +43,6 @@ pub struct Place {
 
 /// A kind of inconsistency between entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 #[expect(missing_docs, reason = "fields named after their type are self-explanatory")]
 pub enum Conflict {
     /// An entry is not ordered after its predecessor.

@@ -5,8 +5,8 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::formats::jsonl;
 use crate::history::{Entry, Header};
+use crate::jsonl;
 
 /// The BLAKE3 hash of exactly the bytes that [`jsonl::write`] produces.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -90,7 +90,3 @@ pub enum Event {
     /// The nemesis injected or ended a fault.
     Nemesis(Nemesis),
 }
-
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use crate::compat::Fault;

@@ -51,19 +51,16 @@ pub mod analysis;
 mod blame;
 mod checker;
 pub mod chronicle;
-mod compat;
 pub mod contradiction;
 mod data;
-mod digest;
+pub mod digest;
 mod evidence;
 pub mod finding;
-mod formats;
 pub mod history;
-#[doc(hidden)]
-pub mod internal;
+pub mod jsonl;
 pub mod linearizability;
 mod lock;
-mod proof;
+pub mod proof;
 
 pub use analysis::Analysis;
 pub use checker::{Checker, analyse};
@@ -71,4 +68,3 @@ pub use chronicle::Chronicle;
 pub use contradiction::Contradiction;
 pub use digest::{Digest, NotADigest, digest};
 pub use finding::Finding;
-pub use formats::jsonl;

@@ -18,7 +18,6 @@ pub use export::lock_events;
 
 /// The result of one linearizability check, ordered from best to worst.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Verdict {
     /// The operations are linearizable.
     Ok,
@@ -31,7 +30,6 @@ pub enum Verdict {
 
 /// The verdicts on the two objects of a history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Linearizability {
     /// The lock, as a mutex whose grants may expire and whose tokens increase.
     pub lock: Verdict,

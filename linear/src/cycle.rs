@@ -11,8 +11,6 @@ use crate::model::Model;
 use crate::models::{Access, LockOp, Locks, Register};
 use crate::operation::Operation;
 
-pub use crate::compat::cycle::*;
-
 /// An ordering constraint between two operations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OrderingEdge {

@@ -23,7 +23,6 @@ const ISO_TIME_UNITS: &[(&str, i64)] = &[("S", SECOND), ("M", 60 * SECOND), ("H"
 
 /// The reason a text is not a duration. Ranges are byte offsets into the text.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "the error messages document the variants")]
 pub enum DurationError {
     #[error("expected a duration such as 10s, 1.5s, 1m30s or PT30S")]

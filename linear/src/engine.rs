@@ -36,8 +36,6 @@ use erased::{Adapter, ErasedModel};
 pub use problem::NotUnderstood;
 use search::Paths;
 
-pub use crate::compat::engine::*;
-
 /// Histories of up to this many operations usually take less time to check than to hand to the thread pool.
 const SHORT_HISTORY: usize = 128;
 

@@ -19,8 +19,6 @@ use crate::operation::{Contradiction, InFlight, Operation, Pairing};
 use decide::Decider;
 pub use infer::infer_model;
 
-pub use crate::compat::judge::*;
-
 const LEASE: &str = "lease-lock";
 
 /// Names and descriptions of the built-in models.
@@ -76,7 +74,6 @@ impl Default for CheckOptions {
 
 /// Further options, for [`judge_operations`].
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct Settings {
     /// The earliest start of a lease.
     pub lease_start: LeaseStart,

@@ -29,7 +29,6 @@ use request::Request;
 
 /// The earliest instant from which the TTL of a grant may run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum LeaseStart {
     /// The invocation of the acquire. In etcd, the lease already runs while the client waits for the lock.
     #[default]
@@ -40,7 +39,6 @@ pub enum LeaseStart {
 
 /// An acknowledged lease grant.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Grant {
     /// The name of the lock.
     pub lock: Name,

@@ -12,7 +12,6 @@
 //! - [`data`] checks sets and ledgers element by element.
 //! - [`shrink`] minimizes a counterexample, and [`cycle`] explains it.
 
-mod compat;
 pub mod cycle;
 pub mod data;
 pub mod duration;

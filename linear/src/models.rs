@@ -12,5 +12,3 @@ pub(crate) use locks::{lock_of, lock_op, owner_of, require_token, token_of, vali
 pub(crate) use observed::ObservedKeyValue;
 pub use registers::{Access, Edit, KeyValue, MultiRegister, Register, Set};
 pub(crate) use strict::StrictNil;
-
-pub use crate::compat::models::*;

@@ -42,8 +42,6 @@ use crate::models::{LockOp, Locks, lock_op, require_token, token_of, validate_va
 use crate::operation::{Contradiction, Moment};
 use lock_state::{LockState, Problem};
 
-pub use crate::compat::monitor::*;
-
 /// The result of monitoring a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {

@@ -1,7 +1,7 @@
 //! Drives a lock library in a child process, through the protocol in `docs/adapters.md`.
 
 mod module;
-pub(crate) mod names;
+pub mod names;
 mod protocol;
 mod shipped;
 #[cfg(test)]
@@ -12,7 +12,7 @@ mod transport;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use fencepost_logs::internal::Secrets;
+use fencepost_logs::secrets::Secrets;
 
 use crate::process::{Result, START_TIMEOUT, printable};
 pub(crate) use module::Module;

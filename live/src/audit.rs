@@ -56,7 +56,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use fencepost_scenarios::audit::{Audit, Check};
+use fencepost_scenarios::verdict::audit::{Audit, Check};
 
 use crate::adapter::{Launch, Module};
 use crate::error::Error;

@@ -1,14 +1,13 @@
 //! The errors of a measurement.
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::runner::RunError;
-use fencepost_scenarios::selection::SelectionError;
+use fencepost_scenarios::definition::selection::SelectionError;
+use fencepost_scenarios::execution::runner::RunError;
 
 use crate::process;
 
 /// The reason why a measurement has no results.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// The request cannot be carried out on real servers.
     #[error("{0}")]

@@ -51,8 +51,10 @@ mod variants;
 
 use std::time::Instant;
 
-use fencepost_logs::internal::Secrets;
-use fencepost_scenarios::internal::job::{Access, Contact, Job, JobAudit, Obstacle, Schedule};
+use fencepost_logs::secrets::Secrets;
+use fencepost_scenarios::definition::job::{Job, Schedule};
+use fencepost_scenarios::verdict::contact::{Access, Contact};
+use fencepost_scenarios::verdict::job::{JobAudit, Obstacle};
 
 use crate::{Error, ProcessError, redact};
 use attempt::Attempt;

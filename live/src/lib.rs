@@ -15,7 +15,7 @@ mod control;
 mod error;
 mod expiry;
 mod intercept;
-mod job;
+pub mod job;
 mod measure;
 mod notes;
 mod plan;
@@ -37,10 +37,3 @@ pub use measure::{Batch, UNOBSERVED};
 pub use plan::Plan;
 pub use process::Error as ProcessError;
 pub use subject::Subject;
-
-/// Items for the other crates of Fencepost. They are not offered to users, and change without notice.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::adapter::names::{AdapterInfo, adapter_for, adapters};
-    pub use crate::job::{JobAuditor, Operator};
-}

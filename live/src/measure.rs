@@ -6,19 +6,19 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use fencepost_models::harness::config::RunConfig;
-use fencepost_scenarios::measurement::Measurement;
-use fencepost_scenarios::runner::Options;
+use fencepost_scenarios::definition::measurement::Measurement;
+use fencepost_scenarios::execution::runner::Options;
 use fencepost_scenarios::{Results, Row, RowResult, Scenario};
 
 use crate::control::Control;
 use crate::error::Error;
 use crate::expiry::has_outlived_lease;
 use crate::plan::Plan;
-use crate::process::lock;
+use crate::process::{self, lock};
 use crate::run::{self, Errors, Recording};
 use crate::server::{Cluster, Kind};
 use crate::testbed::{Pool, Testbed, cancellable, start_servers};
-use crate::{notes, predict, process};
+use crate::{notes, predict};
 
 /// The counts that need a view of the inside of the service or library.
 pub const UNOBSERVED: &[&str] =

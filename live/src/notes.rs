@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use fencepost_checker::history::Event;
 use fencepost_models::harness::run::RunOutput;
-use fencepost_scenarios::expectation::Party;
-use fencepost_scenarios::fault::scene::is_client;
-use fencepost_scenarios::measurement::Measurement;
-use fencepost_scenarios::{Results, Span, Verdict, quantity};
+use fencepost_scenarios::definition::expectation::Party;
+use fencepost_scenarios::definition::fault::scene::is_client;
+use fencepost_scenarios::definition::measurement::Measurement;
+use fencepost_scenarios::syntax::quantity;
+use fencepost_scenarios::{Results, Span, Verdict};
 use fencepost_sim::fault::FaultKind;
 
 use crate::control::{Control, Expiry};

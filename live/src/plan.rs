@@ -12,8 +12,8 @@ use fencepost_models::catalogue::WORKLOADS;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::workload::{Pace, WorkloadInfo};
-use fencepost_scenarios::fault::scene::is_client;
-use fencepost_scenarios::selection::{RowFilter, Selection};
+use fencepost_scenarios::definition::fault::scene::is_client;
+use fencepost_scenarios::definition::selection::{RowFilter, Selection};
 use fencepost_scenarios::{Row, Scenario};
 use fencepost_sim::fault::FaultKind;
 

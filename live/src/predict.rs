@@ -1,12 +1,14 @@
 //! Simulates the rows that were measured on real servers, and compares the model's rates with the real ones.
 
 use fencepost_models::catalogue::{self, Library, behaviour};
-use fencepost_scenarios::fault::Template;
-use fencepost_scenarios::fault::scene::is_client;
-use fencepost_scenarios::measurement::{Comparison, Measurement};
-use fencepost_scenarios::runner::{Options, RunError, run_scenario};
-use fencepost_scenarios::selection::Selection;
-use fencepost_scenarios::{Results, Row, Scenario, parameters, quantity};
+use fencepost_scenarios::definition::fault::Template;
+use fencepost_scenarios::definition::fault::scene::is_client;
+use fencepost_scenarios::definition::measurement::{Comparison, Measurement};
+use fencepost_scenarios::definition::parameters;
+use fencepost_scenarios::definition::selection::Selection;
+use fencepost_scenarios::execution::runner::{Options, RunError, run_scenario};
+use fencepost_scenarios::syntax::quantity;
+use fencepost_scenarios::{Results, Row, Scenario};
 use fencepost_sim::fault::FaultKind;
 
 use crate::plan::Plan;

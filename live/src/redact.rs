@@ -1,10 +1,12 @@
 //! Masks the secrets in the results of an audit, before any format is rendered from them.
 
-use fencepost_logs::internal::Secrets;
-use fencepost_scenarios::audit::{Audit, Step};
-use fencepost_scenarios::internal::job::{
-    ConditionResult, Contact, Cycle, Difference, Event, Finding, Fix, Job, JobAudit, Location, Mistake,
-    Obstacle, Preparation, StaleValue, Trigger,
+use fencepost_logs::secrets::Secrets;
+use fencepost_scenarios::definition::job::{Job, Preparation, Trigger};
+use fencepost_scenarios::verdict::audit::{Audit, Step};
+use fencepost_scenarios::verdict::contact::Contact;
+use fencepost_scenarios::verdict::fix::{Cycle, Fix};
+use fencepost_scenarios::verdict::job::{
+    ConditionResult, Difference, Event, Finding, JobAudit, Location, Mistake, Obstacle, StaleValue,
 };
 
 use crate::wire::http::Parsed;

@@ -2,7 +2,7 @@
 
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::LockInfo;
-use fencepost_scenarios::nearest::did_you_mean;
+use fencepost_scenarios::syntax::nearest::did_you_mean;
 
 use crate::adapter::names::{adapter_for, adapters};
 use crate::adapter::{Launch, Module, SHIPPED};

@@ -20,7 +20,7 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
-use fencepost_scenarios::internal::shorten;
+use fencepost_scenarios::syntax::escape::shorten;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use etcd::Etcd;

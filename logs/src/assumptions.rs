@@ -15,7 +15,6 @@ pub(crate) const READ_IT: &str = "Read it with --pattern, or pass --allow unread
 
 /// One choice made in reading or checking a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Assumption {
     /// The subject, such as `format`, `model`, `time`, `order`, `initial` or `ignored`.
     pub topic: &'static str,
@@ -25,7 +24,6 @@ pub struct Assumption {
 
 /// The account of a history's records: its lines, rows or objects, without blank ones and the header.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Records {
     /// Number of records that were checked.
     pub used: u64,

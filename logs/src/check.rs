@@ -23,11 +23,11 @@ pub(crate) mod holders;
 mod initial;
 mod plan;
 mod reentry;
-pub(crate) mod report;
-pub(crate) mod separation;
+pub mod report;
+pub mod separation;
 mod service;
 mod stream;
-pub(crate) mod timing;
+pub mod timing;
 mod tracker;
 pub(crate) mod writes;
 

@@ -6,7 +6,6 @@ use fencepost_linear::formats::{Problem, ReadError};
 
 /// A problem that prevents a verdict.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// The input or an option is invalid or ambiguous.
     #[error("{0}")]

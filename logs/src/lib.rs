@@ -19,17 +19,17 @@
 //! ```
 
 mod assumptions;
-mod check;
+pub mod check;
 mod error;
 mod history;
 mod labels;
 mod names;
 mod options;
-mod pattern;
+pub mod pattern;
 pub mod pauses;
 mod read;
-mod secrets;
-mod skipped;
+pub mod secrets;
+pub mod skipped;
 
 pub use assumptions::{Assumption, Records};
 pub use check::holders::{Hold, Holders, Overlap};
@@ -40,14 +40,3 @@ pub use error::Error;
 pub use labels::Labels;
 pub use options::{DecimalMark, Field, Gap, LockNames, Options, Order, TimeSource, Unit};
 pub use read::source::Source;
-
-/// Items for the other crates of Fencepost. They are not offered to users, and change without notice.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::check::report::{fails_on_double_holders, skipped, verdict};
-    pub use crate::check::separation::{SeparateFiles, partial_locks};
-    pub use crate::check::timing::{Phase, Timing, timing};
-    pub use crate::pattern::pattern;
-    pub use crate::secrets::{Placeholders, RawUrl, Secrets};
-    pub use crate::skipped::Skipped;
-}

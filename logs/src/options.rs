@@ -10,7 +10,6 @@ use fencepost_linear::lease::LeaseStart;
 /// Options for [`check`](crate::check()). `None` leaves a choice to be inferred. An option that is set but does not
 /// apply to the history is an error.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Options {
     /// Columns to read fields from. An empty name means that the history does not have the field. A name may be a
     /// path into nested JSON (`lock.name`), or join several columns (`host+pid`).
@@ -22,7 +21,6 @@ pub struct Options {
     /// The gaps that the user has declared harmless.
     pub allowed: Vec<Gap>,
     /// Whether the user accepts double holders, as when a fence makes them harmless.
-    #[doc(hidden)]
     pub allows_double_holders: bool,
     /// The unit of numeric timestamps.
     pub time_unit: Option<Unit>,
@@ -88,7 +86,6 @@ macro_rules! named {
     ($(#[$doc:meta])* $type:ident { $($variant:ident $name:literal,)+ }) => {
         $(#[$doc])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        #[non_exhaustive]
         pub enum $type {
             $(#[doc = concat!("`", $name, "`")] $variant,)+
         }

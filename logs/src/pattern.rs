@@ -1,7 +1,6 @@
 //! Built-in regular expressions.
 
 /// Returns a regular expression that is compiled on its first use.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! internal_pattern {
     ($($text:literal),+ $(,)?) => {{

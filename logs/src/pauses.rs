@@ -38,7 +38,6 @@ const LONGEST_NS: i64 = 86_400_000_000_000;
 
 /// The pauses in one or more files.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Pauses {
     /// The duration of each pause in nanoseconds, ascending.
     pub durations_ns: Vec<i64>,

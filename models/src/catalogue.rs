@@ -1,28 +1,30 @@
 //! The locks, libraries, workloads, fences and policies that a scenario or the command line can name.
 
-pub(crate) mod advice;
+pub mod advice;
 pub mod behaviour;
 mod custom;
 mod defaults;
 mod deployment;
-pub(crate) mod facts;
-pub(crate) mod library;
+pub mod facts;
+pub mod library;
 mod profiles;
 mod released;
-pub(crate) mod roles;
+pub mod roles;
 mod takeover;
+pub mod targets;
 
 use std::sync::LazyLock;
 
 use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
+use fencepost_sim::system_fault::SystemKind;
 
 use crate::client::lock::{self, Family};
 use crate::client::profile::Profile;
+use crate::harness::system_fault::SystemFault;
 use crate::resources::fence::label;
 use crate::systems::{chubby, consul, dynamodb, etcd, kubernetes, mysql, none, postgres, redis, zookeeper};
 use crate::workload;
 
-pub use crate::compat::catalogue::*;
 pub use crate::resources::fence::FENCES;
 pub use crate::workload::WORKLOADS;
 pub use custom::{Catalogue, CatalogueError};
@@ -129,3 +131,12 @@ pub const RESTARTS: &[(&str, RestartPolicy, &str)] = &[
     ("ask", RestartPolicy::Ask, "checks under the lock whether the job is done, and redoes it if not"),
     ("redo", RestartPolicy::Redo, "redoes the job without checking"),
 ];
+
+/// Returns the declaration of a system's fault.
+pub fn system_fault(kind: SystemKind) -> &'static SystemFault {
+    match kind {
+        SystemKind::SlotMigration => &redis::cluster::migration::COMPLETED,
+        SystemKind::AbandonedMigration => &redis::cluster::migration::ABANDONED,
+        SystemKind::Flush => &redis::flush::FLUSH,
+    }
+}

@@ -28,8 +28,6 @@ pub use invariants::{Breach, Invariant};
 pub use lessor::{LeaseId, Leased, Lessor, LessorConfig, NotLeader};
 pub use member::{LeaderStatus, Member};
 
-pub use crate::compat::consensus::*;
-
 /// The fault-target role of the Raft leader.
 pub const LEADER: Role =
     Role { name: "leader", plural: "leaders", meaning: "a lock server that believes it is the leader" };

@@ -1,7 +1,7 @@
 //! Builds a simulated world from a [`config::RunConfig`] and runs its workers.
 
-pub(crate) mod advice;
-pub(crate) mod behaviour;
+pub mod advice;
+pub mod behaviour;
 pub mod config;
 mod erased;
 mod limits;
@@ -9,5 +9,5 @@ pub mod messages;
 pub(crate) mod mistake;
 pub(crate) mod requests;
 pub mod run;
-pub(crate) mod system_fault;
+pub mod system_fault;
 mod worker;

@@ -1,6 +1,6 @@
 //! Lock services, their clients, resources and workloads.
 //!
-//! To model your own lock, import the [`prelude`] and start at [`systems::kv`].
+//! To model your own lock, start at [`systems::kv`].
 //!
 //! | Module | Contents |
 //! |---|---|
@@ -20,15 +20,9 @@
 pub mod base;
 pub mod catalogue;
 pub mod client;
-mod compat;
 pub mod consensus;
 pub mod harness;
-#[doc(hidden)]
-pub mod internal;
-pub mod prelude;
 pub mod recording;
 pub mod resources;
 pub mod systems;
 pub mod workload;
-
-pub use compat::modules::*;

@@ -7,7 +7,7 @@ pub(crate) mod authority;
 pub mod availability;
 pub mod inspection;
 pub(crate) mod lull;
-pub(crate) mod notes;
+pub mod notes;
 pub mod recorder;
 pub mod tenures;
 
@@ -25,6 +25,6 @@ struct Shared {
 
 impl Shared {
     fn of(probe: &Probe) -> Rc<Shared> {
-        fencepost_sim::internal::shared(probe)
+        probe.shared()
     }
 }

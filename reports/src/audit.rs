@@ -3,14 +3,16 @@
 mod conclusion;
 mod design;
 mod document;
-mod json;
+pub mod json;
 mod known;
 mod measured;
 mod outcome;
 
-use fencepost_scenarios::audit::{Audit, Check, CheckResult, Severity, Step};
-use fencepost_scenarios::internal::{AuditServer, is_election_check};
-use fencepost_scenarios::{Exit, escape};
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::definition::server::AuditServer;
+use fencepost_scenarios::syntax::escape;
+use fencepost_scenarios::verdict::audit::checks::is_election_check;
+use fencepost_scenarios::verdict::audit::{Audit, Check, CheckResult, Severity, Step};
 
 use crate::numbers::{counted, grouped};
 pub(crate) use conclusion::Conclusion;

@@ -12,9 +12,9 @@ mod table;
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue;
-use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::internal::comparison::Comparison;
-use fencepost_scenarios::selection::{RowFilter, Selection};
+use fencepost_scenarios::definition::selection::{RowFilter, Selection};
+use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::verdict::comparison::Comparison;
 use fencepost_scenarios::verdict::{LockVerdict, Verdicts};
 use fencepost_scenarios::{Results, RowResult, Scenario};
 

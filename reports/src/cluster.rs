@@ -8,9 +8,9 @@ mod states;
 
 use fencepost_checker::history::{Entry, Event, Header, Nemesis};
 use fencepost_models::catalogue::LOCKS;
+use fencepost_models::catalogue::roles::NodeRole;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{self, RunOutput};
-use fencepost_models::internal::NodeRole;
 use fencepost_models::recording::inspection::Sample;
 use serde::{Serialize, Serializer};
 

@@ -7,9 +7,9 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::Verdict;
-use fencepost_scenarios::internal::fence_label;
-use fencepost_scenarios::matrix::advice::{ADVICE, Advice, Purpose};
-use fencepost_scenarios::matrix::{Cell, Cost, FAMILIES, Family, Fit, Matrix, Search};
+use fencepost_scenarios::batch::matrix::advice::{ADVICE, Advice, Purpose};
+use fencepost_scenarios::batch::matrix::{Cell, Cost, FAMILIES, Family, Fit, Matrix, Search};
+use fencepost_scenarios::syntax::fence_names::fence_label;
 
 use crate::conclusion::{either, listed};
 use crate::document::{Block, Row};

@@ -2,8 +2,8 @@
 
 use std::fmt::Write;
 
-use fencepost_scenarios::escape;
-use fencepost_scenarios::suite::{DesignOutcome, Report, Status, Whole};
+use fencepost_scenarios::batch::suite::{DesignOutcome, Report, Status, Whole};
+use fencepost_scenarios::syntax::escape;
 
 use crate::document::{Block, Row};
 use crate::numbers::grouped;

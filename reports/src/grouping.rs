@@ -4,7 +4,7 @@
 
 use fencepost_checker::analysis::{Contract, Line};
 use fencepost_models::workload::WorkloadInfo;
-use fencepost_scenarios::expectation::Party;
+use fencepost_scenarios::definition::expectation::Party;
 use fencepost_scenarios::{Results, RowResult};
 
 /// Groups values by key, in order of first appearance.

@@ -6,12 +6,12 @@
 
 use std::path::Path;
 
-use fencepost_scenarios::audit::Check;
-use fencepost_scenarios::hunt::{Counterexample, Finding, Nature, Property, Report};
-use fencepost_scenarios::internal::label_of_fence;
-use fencepost_scenarios::saved::MODEL_REVISION;
-use fencepost_scenarios::shard::Shard;
+use fencepost_scenarios::batch::hunt::{Counterexample, Finding, Nature, Property, Report};
+use fencepost_scenarios::batch::shard::Shard;
+use fencepost_scenarios::output::saved::MODEL_REVISION;
+use fencepost_scenarios::syntax::fence_names::label_of_fence;
 use fencepost_scenarios::verdict::Claim;
+use fencepost_scenarios::verdict::audit::Check;
 
 use crate::document::{Block, Section};
 use crate::numbers::{counted, grouped};

@@ -6,11 +6,11 @@ mod json;
 mod observation;
 mod remarks;
 
-use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::internal::incident::{
-    Answer, Diagnosis, Incident, Question, Replies, Shortlist, Suspect, Symptom,
-};
-use fencepost_scenarios::internal::replayable_file;
+use fencepost_scenarios::batch::incident::shortlist::{Replies, Shortlist};
+use fencepost_scenarios::batch::incident::{Diagnosis, Suspect};
+use fencepost_scenarios::definition::incident::{Incident, Symptom};
+use fencepost_scenarios::failure::question::{Answer, Question};
+use fencepost_scenarios::output::command_line::{Program, replayable_file};
 
 use crate::document::{Block, CatalogueEntry, Section};
 use crate::numbers::{counted, long_time};

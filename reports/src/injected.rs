@@ -2,10 +2,10 @@
 //!
 //! It adds the caveats that limit what the results show, such as overridden parameters or a single client.
 
-use fencepost_scenarios::fault::is_again;
-use fencepost_scenarios::fault::strike::can_strike;
-use fencepost_scenarios::fault::telling::{in_full, in_words};
-use fencepost_scenarios::parameters::Origin;
+use fencepost_scenarios::definition::fault::is_again;
+use fencepost_scenarios::definition::fault::strike::can_strike;
+use fencepost_scenarios::definition::fault::telling::{in_full, in_words};
+use fencepost_scenarios::definition::parameters::Origin;
 use fencepost_scenarios::{Results, RowResult, Scenario};
 
 use crate::grouping::locks_by;

@@ -4,7 +4,7 @@
 //! gets its report in two parts, [`JobCard::text`] and [`JobCard::fixes_text`], because fixes are tried only after the
 //! verdict is known.
 
-pub(crate) mod addresses;
+pub mod addresses;
 mod cause;
 mod conclusion;
 mod fixes;
@@ -15,15 +15,14 @@ mod timeline;
 mod wording;
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{ConditionResult, Event, Finding, JobAudit, Location};
+use fencepost_scenarios::verdict::audit::Status;
+use fencepost_scenarios::verdict::job::{ConditionResult, Event, Finding, JobAudit, Location};
 use quick_junit::SerializeError;
 
 use crate::audit::{CheckOutcome, one_line};
 use crate::document::{Problem, TestStatus, TestSuite};
-use crate::github;
 use crate::page::parts::{Headline, document};
-use crate::render;
+use crate::{github, render};
 use conclusion::Conclusion;
 
 /// The width of preformatted text in a file.

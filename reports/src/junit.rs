@@ -8,10 +8,10 @@ mod design;
 pub mod hunt;
 pub mod live;
 
-use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::expectation::Property;
-use fencepost_scenarios::judge::Failure;
-use fencepost_scenarios::suite::{Outcome, Report, Trouble, Verdict, Whole};
+use fencepost_scenarios::batch::suite::{Outcome, Report, Trouble, Verdict, Whole};
+use fencepost_scenarios::definition::expectation::Property;
+use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::verdict::judge::Failure;
 use fencepost_scenarios::{RowResult, Scenario, fence_name};
 use quick_junit::SerializeError;
 

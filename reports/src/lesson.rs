@@ -8,14 +8,16 @@ mod quiz;
 
 use fencepost_checker::Analysis;
 use fencepost_checker::history::Entry;
-use fencepost_checker::internal::proof::Facts;
+use fencepost_checker::proof::Facts;
+use fencepost_models::catalogue::facts::{LockTerms, ServerFaults, facts};
 use fencepost_models::harness::run::RunOutput;
-use fencepost_models::internal::{LockTerms, ServerFaults, facts};
-use fencepost_scenarios::internal::fence_label;
-use fencepost_scenarios::internal::proof::{Narration, Theorem};
-use fencepost_scenarios::selection::{RowFilter, Selection};
+use fencepost_scenarios::definition::selection::{RowFilter, Selection};
+use fencepost_scenarios::execution::runner;
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::syntax::fence_names::fence_label;
 use fencepost_scenarios::verdict::Case;
-use fencepost_scenarios::{Row, Scenario, builtin, runner};
+use fencepost_scenarios::verdict::proof::{Narration, Theorem};
+use fencepost_scenarios::{Row, Scenario};
 
 pub use course::COURSE;
 use quiz::Cue;

@@ -15,19 +15,18 @@
 //! - [`perfetto`]: a run for trace viewers.
 
 pub mod audit;
-mod brief;
+pub mod brief;
 mod claim;
 pub mod cluster;
-mod compat;
 mod conclusion;
 mod document;
 mod fitness;
 pub mod github;
 mod grouping;
 mod hunt;
-mod incident;
+pub mod incident;
 mod injected;
-mod job;
+pub mod job;
 pub mod junit;
 pub mod lesson;
 mod measured;
@@ -44,29 +43,3 @@ mod signal;
 pub mod story;
 pub mod terminal;
 mod unit;
-
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use compat::{listing, narration, paint, suite, summary};
-
-/// Items for the other crates of Fencepost. They are not offered to users, and change without notice.
-#[doc(hidden)]
-pub mod internal {
-    use fencepost_checker::{Analysis, Finding};
-
-    pub use crate::brief::Brief;
-    pub use crate::incident::{IncidentReport, Prompt};
-    pub use crate::job::JobCard;
-    pub use crate::job::addresses::unwatched;
-    pub use crate::terminal::check::recorded::next_step;
-
-    /// States the time, the kind and the blamed party of a finding.
-    pub fn describe_finding(analysis: &Analysis, finding: &Finding) -> String {
-        crate::story::describe_finding(analysis, finding)
-    }
-
-    /// Returns the paragraph of a story's ending that applies only to the command line, if it has one.
-    pub fn hint(story: &crate::story::Story) -> Option<&String> {
-        story.hint.as_ref()
-    }
-}

@@ -6,7 +6,7 @@
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, ClientBug};
 use fencepost_checker::history::{Entry, Event, Header, Nemesis, NodeId};
-use fencepost_scenarios::measurement::{Measurement, is_measured};
+use fencepost_scenarios::definition::measurement::{Measurement, is_measured};
 
 use crate::numbers::counted;
 

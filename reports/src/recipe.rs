@@ -26,8 +26,8 @@ mod tests;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::client::profile::Lifetime;
-use fencepost_scenarios::internal::server_of;
-use fencepost_scenarios::storage::Storage;
+use fencepost_scenarios::definition::design::server_of;
+use fencepost_scenarios::definition::storage::Storage;
 
 use crate::document::Block;
 

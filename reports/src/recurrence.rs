@@ -3,8 +3,8 @@
 //! The file's own seeds may merely miss the failure after a change, so it is also sought in *nearby* runs, which have
 //! other seeds and varied faults.
 
-use fencepost_scenarios::internal::nearby_runs;
-use fencepost_scenarios::judge::{ExpectationSource, Failure};
+use fencepost_scenarios::experiment::recurrence::nearby_runs;
+use fencepost_scenarios::verdict::judge::{ExpectationSource, Failure};
 use fencepost_scenarios::{Results, Scenario};
 
 use crate::numbers::grouped;

@@ -20,11 +20,10 @@ pub(crate) mod table;
 
 use fencepost_models::workload::WORKLOADS;
 use fencepost_scenarios::Span;
-use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::internal::replayable_file;
-use fencepost_scenarios::quantity::Kind;
-use fencepost_scenarios::review::{Failure, Review};
-use fencepost_scenarios::trial::Change;
+use fencepost_scenarios::batch::review::{Failure, Review};
+use fencepost_scenarios::file::change::Change;
+use fencepost_scenarios::output::command_line::{Program, replayable_file};
+use fencepost_scenarios::syntax::quantity::Kind;
 
 use crate::story::wording::enumeration;
 

@@ -42,8 +42,9 @@ use fencepost_checker::history::{Entry, Header};
 use fencepost_checker::{Analysis, Finding};
 use fencepost_models::harness::run::RunOutput;
 use fencepost_models::workload::WorkloadInfo;
-use fencepost_scenarios::internal::Attribution;
-use fencepost_scenarios::trial::{Baseline, Change};
+use fencepost_scenarios::file::change::Change;
+use fencepost_scenarios::verdict::attribution::Attribution;
+use fencepost_scenarios::verdict::trial::Baseline;
 use fencepost_scenarios::verdict::{Case, Cause, Remedy};
 
 pub use advice::{Advice, Flag};
@@ -65,7 +66,7 @@ pub struct Story {
     /// The paragraphs on who is to blame, without the hint for the command line.
     pub(crate) blame: Vec<String>,
     /// That hint, which points to the other findings.
-    pub(crate) hint: Option<String>,
+    pub hint: Option<String>,
     advice: Option<Advice>,
     fixes: Vec<Change>,
 }
@@ -135,7 +136,7 @@ pub fn listed(analysis: &Analysis) -> Vec<String> {
 }
 
 /// States the time, the kind and the blamed party of a finding.
-pub(crate) fn describe_finding(analysis: &Analysis, finding: &Finding) -> String {
+pub fn describe_finding(analysis: &Analysis, finding: &Finding) -> String {
     let (when, what) = (wording::instant(finding.time_ns), wording::harm(finding.kind));
     let party = blame::name(finding.blame.party());
     // Without the service's records, the blame rules for two owners (2), a client's misuse (7) and a late holder (8)

@@ -19,7 +19,7 @@
 
 pub(crate) mod attribution;
 mod design;
-pub(crate) mod incident;
+pub mod incident;
 pub(crate) mod remedy;
 pub(crate) mod safeguards;
 mod trial;

@@ -6,7 +6,7 @@
 
 pub(crate) mod comparison;
 pub mod hunt;
-pub(crate) mod incident;
+pub mod incident;
 pub mod matrix;
 pub mod review;
 pub mod shard;

@@ -1,17 +1,17 @@
 //! The definition of a scenario: rows, parameters, faults and expectations, and the run that a seed draws from
 //! them.
 
-pub(crate) mod address;
+pub mod address;
 mod assign;
 pub mod client;
-pub(crate) mod design;
+pub mod design;
 mod draw;
 pub mod expectation;
 pub(crate) mod explanation;
 pub mod fault;
-pub(crate) mod focus;
-pub(crate) mod incident;
-pub(crate) mod job;
+pub mod focus;
+pub mod incident;
+pub mod job;
 pub mod keys;
 pub mod measurement;
 pub(crate) mod neighbourhood;
@@ -20,7 +20,7 @@ pub(crate) mod reproduction;
 pub(crate) mod scale;
 pub(crate) mod scenario;
 pub mod selection;
-pub(crate) mod server;
+pub mod server;
 pub(crate) mod setup;
 pub mod storage;
 pub(crate) mod subject;

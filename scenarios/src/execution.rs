@@ -14,7 +14,7 @@ pub(crate) mod nodes;
 pub mod obstacle;
 pub(crate) mod panic;
 mod recorded;
-pub(crate) mod rerun;
+pub mod rerun;
 pub(crate) mod row;
 pub mod runner;
 pub mod second;

@@ -17,17 +17,17 @@
 //! - [`undersized`], [`neighbours`] and [`recurrence`] make control runs for a scenario's clean results, and
 //!   [`expectations`] those that its file's expectations need.
 
-pub(crate) mod builder;
+pub mod builder;
 pub(crate) mod ends;
-pub(crate) mod expectations;
+pub mod expectations;
 pub(crate) mod fitting;
 pub(crate) mod messages;
 pub(crate) mod neighbours;
 pub(crate) mod probe;
-pub(crate) mod recurrence;
+pub mod recurrence;
 pub(crate) mod server_loss;
 pub(crate) mod stage;
-pub(crate) mod undersized;
+pub mod undersized;
 
 use fencepost_models::catalogue::behaviour::has_lease;
 

@@ -18,11 +18,11 @@
 //! name of their own, which their JSON must keep. `views` leads from such a name to the entry.
 
 mod entries;
-pub(crate) mod question;
+pub mod question;
 mod reports;
 mod trace;
-pub(crate) mod views;
-pub(crate) mod wording;
+pub mod views;
+pub mod wording;
 
 use std::fmt;
 

@@ -1,15 +1,15 @@
 //! Finds, parses and edits scenario files.
 
 pub mod builtin;
-pub(crate) mod change;
+pub mod change;
 pub(crate) mod diagnostic;
 mod edit;
 pub mod folder;
-pub(crate) mod job;
+pub mod job;
 mod migrate;
 pub(crate) mod narrow;
 pub(crate) mod overrides;
-pub(crate) mod own_names;
+pub mod own_names;
 mod prune;
 pub(crate) mod read;
 pub mod settings;

@@ -57,25 +57,16 @@
 
 // The layers, from the bottom: syntax, definition, file, execution, verdict, advice, experiment, failure,
 // output, batch. The public paths are flat.
-mod advice;
-mod batch;
-mod compat;
-mod definition;
-mod execution;
-mod experiment;
-mod failure;
-mod file;
-mod output;
-mod syntax;
+pub mod advice;
+pub mod batch;
+pub mod definition;
+pub mod execution;
+pub mod experiment;
+pub mod failure;
+pub mod file;
+pub mod output;
+pub mod syntax;
 pub mod verdict;
-
-pub use batch::{hunt, matrix, review, shard, suite};
-pub use definition::{client, expectation, keys, measurement, parameters, selection, storage};
-pub use execution::{obstacle, runner, second};
-pub use file::{builtin, folder, settings, sweep, vary};
-pub use output::{command_line, json, saved, whole_file};
-pub use syntax::{bound, escape, nearest, quantity};
-pub use verdict::audit;
 
 pub use definition::expectation::{Check, Expectation};
 pub use definition::explanation::{Counterexample, Explanation};
@@ -94,31 +85,3 @@ pub use file::diagnostic::{Problem, ScenarioError};
 pub use file::narrow::NarrowError;
 pub use file::overrides::SetError;
 pub use syntax::quantity::Span;
-
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use compat::fault_template::{self, FaultTemplate};
-
-#[doc(hidden)]
-pub mod internal;
-
-/// The faults of a scenario: their kinds, targets and triggers, with numbers still to be drawn.
-pub mod fault {
-    pub use crate::definition::fault::*;
-    pub use crate::file::written;
-}
-
-/// Evaluates expectations and requirements against results.
-pub mod judge {
-    pub use crate::compat::judge::*;
-    pub use crate::experiment::undersized::check_fault_sizes;
-    pub use crate::verdict::judge::{ExpectationSource, Failure, defer_to, exit, expectations, requirements};
-    pub use crate::verdict::requirement::{Requirement, RequirementError};
-}
-
-/// Tests a proposed fix by running a failing seed again with one change. A fix for one seed is evidence, not
-/// proof.
-pub mod trial {
-    pub use crate::file::change::Change;
-    pub use crate::verdict::trial::{Baseline, Goal, Outcome};
-}

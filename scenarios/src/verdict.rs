@@ -21,32 +21,32 @@
 //! [`Phase`] is one cell of a sweep, and [`audit`] holds the results for a real lock library.
 
 mod application;
-pub(crate) mod attribution;
+pub mod attribution;
 pub mod audit;
 mod case;
 mod choice;
 mod claim;
-pub(crate) mod comparison;
-pub(crate) mod contact;
-pub(crate) mod design;
+pub mod comparison;
+pub mod contact;
+pub mod design;
 pub(crate) mod fit;
-pub(crate) mod fix;
-pub(crate) mod incident;
-pub(crate) mod job;
-pub(crate) mod judge;
+pub mod fix;
+pub mod incident;
+pub mod job;
+pub mod judge;
 pub(crate) mod nature;
 mod phase;
 mod progress;
-pub(crate) mod proof;
-pub(crate) mod requirement;
+pub mod proof;
+pub mod requirement;
 mod row;
-pub(crate) mod run;
+pub mod run;
 pub(crate) mod safeguards;
 pub(crate) mod search;
-pub(crate) mod stall;
+pub mod stall;
 mod standing;
-pub(crate) mod symptom;
-pub(crate) mod trial;
+pub mod symptom;
+pub mod trial;
 
 pub(crate) use application::application_cause;
 pub use case::Case;

@@ -87,7 +87,6 @@ impl<N> FaultKind<N> {
     }
 
     /// Returns the open form.
-    #[doc(hidden)]
     pub fn to_action(&self) -> Action<N>
     where
         N: Clone,
@@ -96,7 +95,6 @@ impl<N> FaultKind<N> {
     }
 
     /// Returns the kind of a system's fault, or `None` if the simulator applies the fault by itself.
-    #[doc(hidden)]
     pub fn system_kind(&self) -> Option<SystemKind> {
         let FaultKind::HoldMessage { to: Target::Role(role) } = self else { return None };
         SystemKind::named(role.strip_prefix(RESERVED)?)

@@ -8,8 +8,6 @@
 
 use serde::{Deserialize, Serialize};
 
-pub use crate::compat::fault::*;
-
 /// One fault in a schedule. Schedules may be written by hand, so unknown keys are rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, bound(serialize = "N: Serialize", deserialize = "N: Deserialize<'de>"))]

@@ -14,7 +14,6 @@ const LOGGED_MAX: usize = 1 << 21;
 
 /// A short description of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Label {
     /// A message that is worth showing.
     Named(&'static str),
@@ -26,7 +25,6 @@ pub enum Label {
 
 /// A message that a kernel accepted for sending.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LoggedMessage {
     /// The sender.
     pub from: NodeId,

@@ -111,10 +111,9 @@
 //! event order and task polling. Each subsystem's module documentation states what it does and does not
 //! model.
 
-mod action;
+pub mod action;
 mod agenda;
 mod clock;
-mod compat;
 mod core;
 mod disk;
 mod engine;
@@ -128,14 +127,13 @@ mod net;
 mod node;
 mod probe;
 mod rng;
-mod system_fault;
+pub mod system_fault;
 mod timers;
 mod trace;
 mod waiting;
 mod world;
 
 pub use clock::EPOCH_NS;
-pub use compat::ConnectError;
 pub use disk::DiskError;
 pub use engine::{EngineKind, RunEnd};
 pub use ids::{HostId, NodeId};
@@ -150,36 +148,4 @@ pub use rng::{RngDomain, RngStream};
 pub use trace::{DiskStep, PacketStep, Trace};
 pub use world::World;
 
-pub use crate::compat::root::*;
 pub use crate::core::messages::Outgoing;
-
-/// Items for the other crates of Fencepost. They are not offered to users, and change without notice.
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::action::Action;
-
-    /// Returns the schedule index of the fault that an observer is being notified of. Returns `None` for a late effect,
-    /// such as the exit that follows SIGTERM.
-    pub fn acting_fault(probe: &crate::Probe) -> Option<usize> {
-        probe.core.acting_fault.get().map(|index| index as usize)
-    }
-
-    /// Returns the observer's handle to a node's world.
-    pub fn probe_of(node: &crate::Node) -> crate::Probe {
-        crate::Probe { core: node.core.clone() }
-    }
-
-    /// Returns the one value that all nodes of a world share, and creates it on first use. It must not refer to the world.
-    ///
-    /// # Panics
-    /// Panics if that value has another type.
-    pub fn shared<T: Default + 'static>(probe: &crate::Probe) -> std::rc::Rc<T> {
-        let value = probe.core.shared.get_or_init(|| std::rc::Rc::new(T::default()));
-        value.clone().downcast().expect("a world shares one value")
-    }
-
-    /// Faults that a simulated system injects by itself.
-    pub mod system_fault {
-        pub use crate::system_fault::{Firing, SystemKind, handle};
-    }
-}

@@ -9,7 +9,7 @@ use crate::clock::{nanos, signed};
 use crate::core::Core;
 use crate::engine::Activity;
 use crate::ids::{HostId, NodeId};
-use crate::node::Timer;
+use crate::node::{Node, Timer};
 use crate::timers::Basis;
 
 /// An observer's handle to true time and every node's clocks. It is immune to faults and does not modify
@@ -28,6 +28,26 @@ impl fmt::Debug for Probe {
 }
 
 impl Probe {
+    /// Returns the observer's handle to a node's world.
+    pub fn of(node: &Node) -> Probe {
+        Probe { core: node.core.clone() }
+    }
+
+    /// Returns the schedule index of the fault that an observer is being notified of. Returns `None` for a late effect,
+    /// such as the exit that follows SIGTERM.
+    pub fn acting_fault(&self) -> Option<usize> {
+        self.core.acting_fault.get().map(|index| index as usize)
+    }
+
+    /// Returns the one value that all nodes of a world share, and creates it on first use. It must not refer to the world.
+    ///
+    /// # Panics
+    /// Panics if that value has another type.
+    pub fn shared<T: Default + 'static>(&self) -> Rc<T> {
+        let value = self.core.shared.get_or_init(|| Rc::new(T::default()));
+        value.clone().downcast().expect("a world shares one value")
+    }
+
     /// Returns true time, in nanoseconds since the start of the run.
     pub fn now_ns(&self) -> u64 {
         self.core.agenda.now_ns()

@@ -15,8 +15,8 @@ use fencepost_reports::audit::{DesignFile, json, markdown};
 use fencepost_reports::numbers::wrapped;
 use fencepost_reports::{junit, page, terminal};
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::audit::{Audit, Check, Status};
-use fencepost_scenarios::nearest::did_you_mean;
+use fencepost_scenarios::syntax::nearest::did_you_mean;
+use fencepost_scenarios::verdict::audit::{Audit, Check, Status};
 
 use super::interrupt::{self, INTERRUPTED};
 use super::output::{Flag, NO_INPUTS, Outputs};

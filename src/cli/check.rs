@@ -15,12 +15,14 @@ use std::path::{Path, PathBuf};
 use anyhow::bail;
 use fencepost_linear::event::Name;
 use fencepost_linear::formats::{write_edn, write_jsonl};
-use fencepost_logs::internal::{Secrets, SeparateFiles, partial_locks, verdict};
+use fencepost_logs::check::report::verdict;
+use fencepost_logs::check::separation::{SeparateFiles, partial_locks};
+use fencepost_logs::secrets::Secrets;
 use fencepost_logs::{Error, Options, Source, Status};
-use fencepost_reports::internal::next_step;
 use fencepost_reports::numbers::wrapped;
 use fencepost_reports::page::histories::{Part, page};
-use fencepost_reports::terminal::check::{View, recorded};
+use fencepost_reports::terminal::check::View;
+use fencepost_reports::terminal::check::recorded::{self, next_step};
 use fencepost_scenarios::Exit;
 use serde_json::{Value, json};
 
@@ -126,7 +128,7 @@ impl Checker<'_> {
         let checked = Checked {
             exit: exit_of(verdict(&report)),
             partial_locks: if is_native { Vec::new() } else { partial_locks(&report).to_vec() },
-            text: recorded(name, &report, self.view)
+            text: recorded::recorded(name, &report, self.view)
                 + &next_step(&report, &screen.program, self.view)
                 + &require::hint(&self.arguments.require, &report, self.view),
             document: document::of(name, &report, self.arguments.json.is_some()),

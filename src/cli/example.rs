@@ -1,6 +1,7 @@
 //! Selects the run that `replay` narrates if the user names neither a seed nor a row: one that shows a failure.
 
-use fencepost_scenarios::{Row, Scenario, Verdict, runner};
+use fencepost_scenarios::execution::runner;
+use fencepost_scenarios::{Row, Scenario, Verdict};
 
 /// Maximum number of runs to try, which keeps the startup delay short.
 const ATTEMPTS_MAX: usize = 64;

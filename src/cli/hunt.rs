@@ -13,13 +13,14 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use fencepost_scenarios::hunt::{self, Allowance, Budget, Hunt, MAX_FAULTS, Property, Report, Request};
-use fencepost_scenarios::shard::Shard;
+use fencepost_scenarios::batch::hunt::{
+    self, Allowance, Budget, Hunt, MAX_FAULTS, Property, Report, Request,
+};
+use fencepost_scenarios::batch::shard::Shard;
 
 use super::output::Flag;
-use super::overrides;
 use super::screen::Screen;
-use super::{interrupt, loading, values};
+use super::{interrupt, loading, overrides, values};
 use outputs::{OutputArguments, checkpoint, publish};
 use progress::Progress;
 

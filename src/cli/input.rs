@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use anyhow::{bail, ensure};
 use fencepost_logs::Source;
-use fencepost_scenarios::folder;
+use fencepost_scenarios::file::folder;
 
 use super::progress::reading;
 use super::screen::Screen;

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
-use fencepost_scenarios::runner::Options;
+use fencepost_scenarios::execution::runner::Options;
 
 /// Set by the first termination signal.
 pub(super) static INTERRUPTED: AtomicBool = AtomicBool::new(false);

@@ -9,9 +9,10 @@ use clap::builder::{NonEmptyStringValueParser, PossibleValue, TypedValueParser};
 use clap::{Arg, Args, Command, ValueEnum};
 use fencepost_reports::numbers::wrapped;
 use fencepost_reports::terminal::listing::{Item, Listing};
-use fencepost_scenarios::internal::label_of_fence;
-use fencepost_scenarios::nearest::did_you_mean;
-use fencepost_scenarios::{Scenario, builtin};
+use fencepost_scenarios::Scenario;
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::syntax::fence_names::label_of_fence;
+use fencepost_scenarios::syntax::nearest::did_you_mean;
 
 use super::screen::Screen;
 use topics::{Entry, Group, Topic};

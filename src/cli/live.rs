@@ -10,29 +10,31 @@ use anyhow::{Context, ensure};
 use clap::builder::PossibleValuesParser;
 use clap::{Args, value_parser};
 use fencepost_checker::digest;
-use fencepost_live::internal::adapters;
+use fencepost_live::adapter::names::adapters;
 use fencepost_live::{Batch, Error, Plan, UNOBSERVED};
-use fencepost_logs::internal::{Placeholders, Secrets};
+use fencepost_logs::secrets::{Placeholders, Secrets};
 use fencepost_reports::junit::live::junit;
 use fencepost_reports::numbers::counted;
 use fencepost_reports::page::page;
 use fencepost_reports::terminal::pace::{Pace, Work};
 use fencepost_reports::terminal::summary::{Judgement, View};
-use fencepost_scenarios::internal::quoted;
-use fencepost_scenarios::judge::{self, Requirement};
-use fencepost_scenarios::saved::SavedRun;
-use fencepost_scenarios::selection::RowFilter;
-use fencepost_scenarios::{Exit, Results, Scenario, json};
+use fencepost_scenarios::definition::selection::RowFilter;
+use fencepost_scenarios::experiment::undersized;
+use fencepost_scenarios::output::json;
+use fencepost_scenarios::output::saved::SavedRun;
+use fencepost_scenarios::syntax::shell::quoted;
+use fencepost_scenarios::verdict::judge;
+use fencepost_scenarios::verdict::requirement::Requirement;
+use fencepost_scenarios::{Exit, Results, Scenario};
 
 use super::interrupt::{self, INTERRUPTED};
 use super::loading::{file, load};
 use super::output::{Flag, Outputs};
-use super::program;
 use super::progress::Progress;
 use super::scenario::summary_form;
 use super::screen::Screen;
 use super::subject::SubjectArguments;
-use super::values;
+use super::{program, values};
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
@@ -159,7 +161,7 @@ fn measure(
     let options = interrupt::run_options(threads);
     let (scenario, mut results, mut measurement) = batch.measure(&options, &|| progress.tick())?;
     if !arguments.require.is_empty() {
-        judge::check_fault_sizes(unscaled, Some(plan.model()), &mut results, &options)?;
+        undersized::check_fault_sizes(unscaled, Some(plan.model()), &mut results, &options)?;
     }
     // Reports quote the command and any error, so their secrets are masked here.
     measurement.arguments =

@@ -7,13 +7,11 @@ use fencepost_reports::page::matrix::page;
 use fencepost_reports::terminal::matrix::{View, text};
 use fencepost_reports::terminal::pace::Work;
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::matrix::{self, DUPLICATES, Document, Matrix, Part, SEEDS};
+use fencepost_scenarios::batch::matrix::{self, DUPLICATES, Document, Matrix, Part, SEEDS};
 
-use super::interrupt;
 use super::output::{Flag, NO_INPUTS, Outputs};
-use super::program;
 use super::screen::Screen;
-use super::values;
+use super::{interrupt, program, values};
 
 /// The seeds to suggest to a user who does not want to wait.
 const QUICK_SEEDS: u64 = 8;

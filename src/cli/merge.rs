@@ -7,8 +7,9 @@ use std::path::PathBuf;
 use anyhow::{Context, bail};
 use clap::Args;
 use fencepost_reports::terminal;
-use fencepost_scenarios::hunt::{self, Report};
-use fencepost_scenarios::{Exit, suite};
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::batch::hunt::{self, Report};
+use fencepost_scenarios::batch::suite;
 
 use super::hunt::outputs::{OutputArguments, publish};
 use super::output::Flag;

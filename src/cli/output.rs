@@ -13,8 +13,10 @@ use std::io::Write;
 use std::path::{self, Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use fencepost_scenarios::saved::{SaveError, SavedRun};
-use fencepost_scenarios::{Exit, escape, whole_file};
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::output::saved::{SaveError, SavedRun};
+use fencepost_scenarios::output::whole_file;
+use fencepost_scenarios::syntax::escape;
 
 use super::screen::{ClosedPipe, Screen};
 use ownership::{protection, sealed};

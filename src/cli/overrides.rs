@@ -9,7 +9,7 @@ use std::fmt::Display;
 use anyhow::bail;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_scenarios::Scenario;
-use fencepost_scenarios::internal::{is_overridden, translate};
+use fencepost_scenarios::file::own_names::{is_overridden, translate};
 
 /// Returns the flags in the names of Fencepost's parameters. Fails if two of them set the same one.
 pub(super) fn to_parameters(

@@ -9,7 +9,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use fencepost_reports::terminal::pace::{self, Pace, Work};
-use fencepost_scenarios::escape;
+use fencepost_scenarios::syntax::escape;
 use indicatif::{ProgressBar, ProgressFinish, ProgressState, ProgressStyle};
 
 use super::interrupt::INTERRUPTED;

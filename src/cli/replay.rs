@@ -15,17 +15,18 @@ use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_reports::numbers::wrapped;
 use fencepost_reports::page::picture;
-use fencepost_reports::perfetto;
 use fencepost_reports::story::{Story, listed};
-use fencepost_reports::terminal;
-use fencepost_scenarios::command_line::{self, STDIN};
-use fencepost_scenarios::fault::strike::can_strike;
-use fencepost_scenarios::fault::telling::{in_full, schedule_in_words};
-use fencepost_scenarios::internal::label_of_fence;
-use fencepost_scenarios::runner::{self, RunError};
-use fencepost_scenarios::saved::{HistoryMismatch, SavedRun, StoredHistory, history_of, is_history_of};
-use fencepost_scenarios::selection::{RowFilter, Selection};
-use fencepost_scenarios::trial::Baseline;
+use fencepost_reports::{perfetto, terminal};
+use fencepost_scenarios::definition::fault::strike::can_strike;
+use fencepost_scenarios::definition::fault::telling::{in_full, schedule_in_words};
+use fencepost_scenarios::definition::selection::{RowFilter, Selection};
+use fencepost_scenarios::execution::runner::{self, RunError};
+use fencepost_scenarios::output::command_line::{self, STDIN};
+use fencepost_scenarios::output::saved::{
+    HistoryMismatch, SavedRun, StoredHistory, history_of, is_history_of,
+};
+use fencepost_scenarios::syntax::fence_names::label_of_fence;
+use fencepost_scenarios::verdict::trial::Baseline;
 use fencepost_scenarios::{Example, Exit, Row, Scenario};
 use fencepost_sim::fault::Fault;
 
@@ -167,7 +168,7 @@ fn replay_saved(
     let is_outdated = run.digest.is_some() && !SavedRun::is_from_this_build(path)? && !run.is_reproduced();
     if let Some(digest) = stored_digest.filter(|_| is_outdated) {
         let stored = StoredHistory::read(&history, digest)?;
-        let version = fencepost_scenarios::escape::name(&run.version);
+        let version = fencepost_scenarios::syntax::escape::name(&run.version);
         screen.note(&format!("saved by another build (version {version}): replaying the stored history"));
         return replay_stored(&run, &stored, &[OUTDATED.to_owned()], arguments, outputs, screen);
     }
@@ -421,7 +422,7 @@ fn heading(run: &SavedRun, width: usize) -> String {
     let SavedRun { scenario, seed, lock, fence, workload, faults, .. } = run;
     let fence = label_of_fence(fence);
     let title = format!("{}, seed {seed}: lock {lock}, fence {fence}, workload {workload}", scenario.name);
-    let mut text = fencepost_scenarios::escape::name(&title) + "\n";
+    let mut text = fencepost_scenarios::syntax::escape::name(&title) + "\n";
     let row = catalogue::lock(lock).zip(catalogue::workload(workload)).zip(catalogue::fence(fence));
     let row = row.map(|((lock, workload), fence)| Row { lock, fence, workload });
     // A stored run can name a lock that this build lacks. All of its faults are then listed as applied.

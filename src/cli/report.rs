@@ -10,7 +10,7 @@ use fencepost_checker::{analyse, jsonl};
 use fencepost_models::catalogue;
 use fencepost_reports::page::histories::{Part, page};
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::saved::{SavedRun, history_of};
+use fencepost_scenarios::output::saved::{SavedRun, history_of};
 
 use super::output::{Flag, Outputs};
 use super::program;

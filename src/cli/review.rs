@@ -17,10 +17,10 @@ use fencepost_reports::numbers::counted;
 use fencepost_reports::review::{Sizing, Summary, advice};
 use fencepost_reports::{page, terminal};
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::internal::labelled;
-use fencepost_scenarios::review::{self, Design, Review, ReviewError};
-use fencepost_scenarios::storage::Storage;
-use fencepost_scenarios::suite::{DesignOutcome, Report};
+use fencepost_scenarios::batch::review::{self, Design, Review, ReviewError};
+use fencepost_scenarios::batch::suite::{DesignOutcome, Report};
+use fencepost_scenarios::definition::storage::Storage;
+use fencepost_scenarios::syntax::fence_names::labelled;
 
 use super::output::{Flag, Outputs};
 use super::progress::spinner;

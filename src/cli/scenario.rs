@@ -12,30 +12,32 @@ use clap::Args;
 use fencepost_checker::digest;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::run;
-use fencepost_reports::internal::Brief;
+use fencepost_reports::brief::Brief;
 use fencepost_reports::numbers::grouped;
 use fencepost_reports::page::page;
 use fencepost_reports::terminal::pace::Work;
 use fencepost_reports::terminal::published::published;
 use fencepost_reports::terminal::settings;
 use fencepost_reports::terminal::summary::{self, Judgement, View};
-use fencepost_scenarios::internal::comparison::Comparison;
-use fencepost_scenarios::internal::{missed_expectations, nearby_runs};
-use fencepost_scenarios::judge::{self, Failure, Requirement};
-use fencepost_scenarios::runner::{Options, run_scenario};
-use fencepost_scenarios::saved::SavedRun;
-use fencepost_scenarios::second::{self, EngineComparison};
-use fencepost_scenarios::selection::{RowFilter, Selection};
-use fencepost_scenarios::{Exit, Results, Scenario, command_line, json};
+use fencepost_scenarios::definition::selection::{RowFilter, Selection};
+use fencepost_scenarios::execution::runner::{Options, run_scenario};
+use fencepost_scenarios::execution::second::{self, EngineComparison};
+use fencepost_scenarios::experiment::expectations::missed_expectations;
+use fencepost_scenarios::experiment::recurrence::nearby_runs;
+use fencepost_scenarios::experiment::undersized;
+use fencepost_scenarios::output::saved::SavedRun;
+use fencepost_scenarios::output::{command_line, json};
+use fencepost_scenarios::verdict::comparison::Comparison;
+use fencepost_scenarios::verdict::judge::{self, Failure};
+use fencepost_scenarios::verdict::requirement::Requirement;
+use fencepost_scenarios::{Exit, Results, Scenario};
 use fencepost_sim::EngineKind;
 
-use super::interrupt;
 use super::loading::{file, load};
 use super::output::{Flag, Outputs};
-use super::program;
 use super::progress::Progress;
 use super::screen::Screen;
-use super::{values, vary};
+use super::{interrupt, program, values, vary};
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
@@ -156,7 +158,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let mut results = run_with_progress(&scenario, &selection, &options, screen)?;
     if !required.is_empty() {
         judge::defer_to(&required, &mut results);
-        judge::check_fault_sizes(&scenario, None, &mut results, &options)?;
+        undersized::check_fault_sizes(&scenario, None, &mut results, &options)?;
     }
     let took = started.elapsed();
 

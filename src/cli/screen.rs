@@ -6,11 +6,11 @@ use std::io::{self, ErrorKind, Write};
 
 use anstream::ColorChoice;
 use clap::ValueEnum;
-use fencepost_logs::internal::Secrets;
+use fencepost_logs::secrets::Secrets;
 use fencepost_reports::numbers::wrapped;
 use fencepost_reports::terminal::pace::Work;
-use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::escape;
+use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::escape;
 use terminal_size::Width;
 
 use super::program;

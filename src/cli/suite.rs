@@ -9,19 +9,18 @@ use fencepost_reports::junit::whole_junit;
 use fencepost_reports::review::advice;
 use fencepost_reports::terminal::pace::Work;
 use fencepost_reports::terminal::suite::{allowed_losses, design_line, line, whole_totals};
-use fencepost_scenarios::builtin::LoadError;
-use fencepost_scenarios::runner::{Options, RunError};
-use fencepost_scenarios::shard::Shard;
-use fencepost_scenarios::suite::{
+use fencepost_scenarios::Exit;
+use fencepost_scenarios::batch::shard::Shard;
+use fencepost_scenarios::batch::suite::{
     self, DesignOutcome, Document, Entry, Outcome, Part, Report, Status, Trouble,
 };
-use fencepost_scenarios::{Exit, folder};
+use fencepost_scenarios::execution::runner::{Options, RunError};
+use fencepost_scenarios::file::builtin::LoadError;
+use fencepost_scenarios::file::folder;
 
-use super::interrupt;
 use super::output::{Flag, Outputs};
-use super::program;
 use super::screen::Screen;
-use super::{input, loading, values};
+use super::{input, interrupt, loading, program, values};
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {

@@ -7,16 +7,17 @@ use fencepost_reports::page::sweep::page;
 use fencepost_reports::terminal::pace::Work;
 use fencepost_reports::terminal::summary::View;
 use fencepost_reports::terminal::vary as report;
-use fencepost_scenarios::judge::{self, Requirement};
-use fencepost_scenarios::runner::run_scenario;
-use fencepost_scenarios::selection::{RowFilter, Selection};
-use fencepost_scenarios::sweep::Sweep;
+use fencepost_scenarios::definition::selection::{RowFilter, Selection};
+use fencepost_scenarios::execution::runner::run_scenario;
+use fencepost_scenarios::experiment::undersized;
+use fencepost_scenarios::file::sweep::Sweep;
+use fencepost_scenarios::verdict::judge;
+use fencepost_scenarios::verdict::requirement::Requirement;
 use fencepost_scenarios::{Exit, Results, Row, Scenario};
 
-use super::interrupt;
 use super::output::{Flag, Outputs};
-use super::program;
 use super::screen::Screen;
+use super::{interrupt, program};
 
 /// The default limit on the seeds of one cell of a phase diagram.
 const CELL_SEEDS: u64 = 20;
@@ -130,7 +131,7 @@ fn run_all(
         let mut found = run_scenario(&point.scenario, selection, &options, &|| progress.tick())?;
         if !required.is_empty() {
             judge::defer_to(required, &mut found);
-            judge::check_fault_sizes(&point.scenario, None, &mut found, &options)?;
+            undersized::check_fault_sizes(&point.scenario, None, &mut found, &options)?;
         }
         // The rates of a partially run point are not comparable.
         if found.interrupted {

@@ -28,8 +28,9 @@ fn no_command_prints_the_introduction() {
 
 #[test]
 fn list_shows_everything_that_has_a_name() {
-    use fencepost::models::catalogue;
-    use fencepost::scenarios::{builtin, fault::kinds};
+    use fencepost_models::catalogue;
+    use fencepost_scenarios::definition::fault::kinds;
+    use fencepost_scenarios::file::builtin;
 
     let ran = fencepost(&["list", "--verbose"]);
     assert_eq!(ran.code, 0);
@@ -78,11 +79,11 @@ fn list_groups_every_scenario_and_lock_once_with_the_headline_ones_first() {
         names(text.split("\n\n").next().unwrap()),
         ["gc-pause", "clock-step", "failover", "lost-fsync"]
     );
-    for builtin in fencepost::scenarios::builtin::all() {
+    for builtin in fencepost_scenarios::file::builtin::all() {
         assert_eq!(names(&text).iter().filter(|name| **name == builtin.name).count(), 1, "{}", builtin.name);
     }
     let text = fencepost(&["list", "locks"]).stdout;
-    for lock in fencepost::models::catalogue::locks() {
+    for lock in fencepost_models::catalogue::locks() {
         let groups = text.split("\n\n").filter(|group| names(group).contains(&lock.name));
         let headings: Vec<&str> = groups.filter_map(|group| group.lines().next()).collect();
         assert_eq!(headings, [format!("Lock family {}: --lock NAME", lock.family.name)]);
@@ -408,11 +409,11 @@ fn a_saved_history_is_what_the_checker_reads() {
     assert_eq!(fencepost(&arguments).code, 0);
     let file = dir.join("gc-pause-redis-off-ledger-3/history.jsonl");
     let bytes = fs::read(&file).unwrap();
-    let (header, entries) = fencepost::checker::jsonl::read(&bytes[..]).unwrap();
-    let analysis = fencepost::checker::analyse(&header, &entries).unwrap();
+    let (header, entries) = fencepost_checker::jsonl::read(&bytes[..]).unwrap();
+    let analysis = fencepost_checker::analyse(&header, &entries).unwrap();
     assert!(analysis.counts.double_holders > 0);
-    let digest = fencepost::checker::digest(&header, &entries);
-    assert_eq!(digest, fencepost::checker::Digest::of(&bytes), "the digest is that of the file");
+    let digest = fencepost_checker::digest(&header, &entries);
+    assert_eq!(digest, fencepost_checker::Digest::of(&bytes), "the digest is that of the file");
     let saved = fs::read_to_string(dir.join("gc-pause-redis-off-ledger-3/run.json")).unwrap();
     assert!(saved.contains(&digest.to_string()));
 }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use fencepost::scenarios::saved::{MODEL_REVISION, SavedRun};
+use fencepost_scenarios::output::saved::{MODEL_REVISION, SavedRun};
 use serde_json::Value;
 
 use crate::support::{Ran, fencepost, names_in, program, refused, scratch};

@@ -18,10 +18,10 @@ mod sizing;
 use fencepost_reports::review::{Summary, advice};
 use fencepost_reports::terminal;
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::review::{Assessment, Design, Outcome, Review};
-use fencepost_scenarios::runner::Options;
-use fencepost_scenarios::selection::RowFilter;
+use fencepost_scenarios::batch::review::{Assessment, Design, Outcome, Review};
+use fencepost_scenarios::definition::selection::RowFilter;
+use fencepost_scenarios::execution::runner::Options;
+use fencepost_scenarios::output::command_line::Program;
 use serde_json::Value;
 
 use crate::support::review::{Stage, shared_review};

@@ -23,14 +23,17 @@ mod vary;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use fencepost::checker::history::FenceMode;
-use fencepost::scenarios::command_line::Program;
-use fencepost::scenarios::expectation::{Count, Party};
-use fencepost::scenarios::runner::{Options, run_scenario};
-use fencepost::scenarios::selection::Selection;
-use fencepost::scenarios::{Exit, Results, RowResult, builtin, fence_name, judge, suite};
+use fencepost_checker::history::FenceMode;
 use fencepost_reports::terminal::published::published;
 use fencepost_reports::terminal::summary::{self, Judgement, View};
+use fencepost_scenarios::batch::suite;
+use fencepost_scenarios::definition::expectation::{Count, Party};
+use fencepost_scenarios::definition::selection::Selection;
+use fencepost_scenarios::execution::runner::{Options, run_scenario};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::verdict::judge;
+use fencepost_scenarios::{Exit, Results, RowResult, fence_name};
 
 struct Ran(Results);
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use fencepost::prelude::*;
-use fencepost::scenarios::hunt::{Budget, Finding, Hunt, Nature, Property, Request, defaults};
-use fencepost::scenarios::runner::Options;
-use fencepost::scenarios::shard::Shard;
+use fencepost_scenarios::batch::hunt::{Budget, Finding, Hunt, Nature, Property, Request, defaults};
+use fencepost_scenarios::batch::shard::Shard;
+use fencepost_scenarios::execution::runner::Options;
 
 const BUG: Setting = Setting::choice(
     "subtle_bug",

@@ -3,11 +3,14 @@
 use std::env;
 use std::process::Command;
 
-use fencepost::models::catalogue::{self, LOCKS};
 use fencepost::prelude::*;
-use fencepost::scenarios::parameters::known;
-use fencepost::scenarios::runner::run_seed;
-use fencepost::scenarios::{Row, Scenario, builtin, matrix};
+use fencepost_models::catalogue::{self, LOCKS};
+use fencepost_models::client::lock::Family;
+use fencepost_scenarios::batch::matrix;
+use fencepost_scenarios::definition::parameters::known;
+use fencepost_scenarios::execution::runner::run_seed;
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::{Row, Scenario};
 
 use super::{LOCK, TAKEOVER};
 

@@ -1,8 +1,8 @@
 //! Exercises, whose goals are judged from the checker's counts.
 
 use fencepost_checker::analysis::Counts;
-use fencepost_models::internal::is_client_name;
-use fencepost_models::internal::targets::LEDGER;
+use fencepost_models::catalogue::roles::is_client_name;
+use fencepost_models::catalogue::targets::LEDGER;
 use fencepost_reports::numbers::counted;
 use serde::Serialize;
 

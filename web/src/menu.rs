@@ -3,9 +3,9 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{self, FENCES, Library};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_scenarios::fault::fit::fits;
-use fencepost_scenarios::fault::scene::is_client;
-use fencepost_scenarios::internal::fence_label;
+use fencepost_scenarios::definition::fault::fit::fits;
+use fencepost_scenarios::definition::fault::scene::is_client;
+use fencepost_scenarios::syntax::fence_names::fence_label;
 use fencepost_scenarios::verdict::sound_fences;
 use fencepost_scenarios::{Row, Scenario, applies};
 use fencepost_sim::fault::{self, FaultKind, Target, Trigger};

@@ -7,10 +7,11 @@ use fencepost_models::harness::run::RunOutput;
 use fencepost_reports::cluster::{self, Cluster};
 use fencepost_reports::page::stage;
 use fencepost_reports::story::{Section, Story};
-use fencepost_scenarios::internal::fence_label;
-use fencepost_scenarios::runner::{self, RunError};
-use fencepost_scenarios::saved::SavedRun;
-use fencepost_scenarios::trial::{Baseline, Change};
+use fencepost_scenarios::execution::runner::{self, RunError};
+use fencepost_scenarios::file::change::Change;
+use fencepost_scenarios::output::saved::SavedRun;
+use fencepost_scenarios::syntax::fence_names::fence_label;
+use fencepost_scenarios::verdict::trial::Baseline;
 use fencepost_scenarios::{Row, Scenario, SeedResult};
 use serde_json::{Value, json};
 
@@ -97,7 +98,7 @@ impl Run {
         let end_ns = (self.end_of_work_ns() / NS_PER_MS / 1_000 + 1) * 1_000 * NS_PER_MS;
         let paragraphs = |section: &Section| {
             // The hint applies only to the command line.
-            let hint = fencepost_reports::internal::hint(&story);
+            let hint = story.hint.as_ref();
             let shown =
                 Vec::from_iter(section.paragraphs.iter().filter(|paragraph| Some(*paragraph) != hint));
             json!({ "title": section.title, "paragraphs": shown })
@@ -162,6 +163,5 @@ fn label(fix: &Change) -> String {
             format!("{} {}", if Library::of(lock).is_some() { "library" } else { "lock" }, lock.name)
         }
         Change::All(all) => Vec::from_iter(all.iter().map(label)).join(" "),
-        other => other.to_string(),
     }
 }

@@ -3,16 +3,17 @@
 use std::ops::RangeInclusive;
 
 use fencepost_models::catalogue;
+use fencepost_models::catalogue::targets::LEDGER;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_models::internal::SENTINEL_DOWN_AFTER;
-use fencepost_models::internal::targets::LEDGER;
-use fencepost_scenarios::fault::scene::Scene;
-use fencepost_scenarios::internal::Builder;
-use fencepost_scenarios::internal::fence_labels;
-use fencepost_scenarios::nearest::did_you_mean;
-use fencepost_scenarios::selection::{RowFilter, Selection};
+use fencepost_models::systems::redis::replicated::DOWN_AFTER;
+use fencepost_scenarios::definition::fault::scene::Scene;
+use fencepost_scenarios::definition::selection::{RowFilter, Selection};
+use fencepost_scenarios::experiment::builder::Builder;
+use fencepost_scenarios::syntax::fence_names::fence_labels;
+use fencepost_scenarios::syntax::nearest::did_you_mean;
 use fencepost_scenarios::{Row, Scenario, Span, applies};
-use fencepost_sim::fault::{self as scheduled, FaultKind, PauseCause, Target, Trigger};
+use fencepost_sim::fault as scheduled;
+use fencepost_sim::fault::{FaultKind, PauseCause, Target, Trigger};
 use serde::{Deserialize, Serialize};
 
 // A setup can come from any link, so everything that determines the cost of a run has a limit.
@@ -232,8 +233,8 @@ impl Setup {
             builder = builder.duration("lease", within("lease", lease, LEASE_MS)?);
         }
         // With the default of 30 s, every job and lease would be over before a failover.
-        if row.lock.family.settings.contains(SENTINEL_DOWN_AFTER) {
-            builder = builder.duration(SENTINEL_DOWN_AFTER.name, 1_000 * NS_PER_MS);
+        if row.lock.family.settings.contains(&DOWN_AFTER) {
+            builder = builder.duration(DOWN_AFTER.name, 1_000 * NS_PER_MS);
         }
         let scene = scene(row);
         let faults: Result<Vec<_>, _> = self.faults.iter().map(|fault| fault.scheduled(&scene)).collect();

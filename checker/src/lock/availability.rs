@@ -17,7 +17,6 @@ use outage::Outages;
 
 /// The availability of the locks in one history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Availability {
     /// The longest outage, which may be the open one.
     pub longest: Option<Outage>,

@@ -1,9 +1,10 @@
 //! Holds the model to results that are known from theory.
 
-use FenceMode::{Cas, Idempotency, Off, ReadWrite, ReadWriteInMemory, ReadWriteLazy, ReadWriteUnnumbered};
-use Response::Accepted;
-
 use super::*;
+use crate::proof::FenceMode::{
+    Cas, Idempotency, Off, ReadWrite, ReadWriteInMemory, ReadWriteLazy, ReadWriteUnnumbered,
+};
+use crate::proof::Response::Accepted;
 
 /// A correct lease, a client that never retries, and no fence.
 const LEASE: Facts = Facts {

@@ -88,7 +88,9 @@ fn a_lock_delay_is_kept_from_its_last_instant_on() {
 
 #[test]
 fn any_loss_of_a_grant_starts_a_lock_delay() {
-    use EndCause::{Clock, Deleted, Evicted, Expired, Extended, Forgotten, Released};
+    use fencepost_checker::history::EndCause::{
+        Clock, Deleted, Evicted, Expired, Extended, Forgotten, Released,
+    };
     for cause in [Expired, Evicted, Forgotten, Clock, Released, Deleted, Extended] {
         let mut story = Story::held_by_a();
         story.lock().lock_delay_ns = 15_000 * MS;

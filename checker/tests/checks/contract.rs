@@ -101,7 +101,7 @@ fn a_tenure_that_does_not_expire_must_not_be_ended() {
 
 #[test]
 fn only_a_dead_holder_with_nothing_in_flight_may_be_evicted() {
-    use EndCause::{Evicted, Forgotten};
+    use fencepost_checker::history::EndCause::{Evicted, Forgotten};
     for (is_dead, is_writing, cause, line) in [
         (true, false, Evicted, Line::Kept),
         (true, true, Evicted, Line::Broken),

@@ -3,7 +3,6 @@
 mod blame;
 mod boundaries;
 mod brute_force;
-mod compat;
 mod contract;
 mod contradictions;
 mod counts;

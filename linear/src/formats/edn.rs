@@ -16,7 +16,6 @@ use prepare::prepare;
 
 /// A top-level map whose fields are not yet interpreted.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct EdnMap {
     /// The 1-based line on which the map starts.
     pub line: u64,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fencepost_logs::internal::Secrets;
+use fencepost_logs::secrets::Secrets;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

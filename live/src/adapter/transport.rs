@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender, SyncSender};
 use std::time::{Duration, Instant};
 
-use fencepost_logs::internal::Secrets;
+use fencepost_logs::secrets::Secrets;
 use serde::Deserialize;
 use serde_json::Value;
 

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use fencepost_scenarios::audit::{Check, CheckResult, Status, Step};
+use fencepost_scenarios::verdict::audit::{Check, CheckResult, Status, Step};
 
 use super::experiment::{ElectionFault, Experiment, Usage};
 use super::log::{A, B, Phase};

@@ -3,8 +3,8 @@
 //! They follow from the client's [`Profile`]. `card` reports such a check as not tested, and quotes the
 //! reason.
 
-use fencepost_scenarios::audit::Check;
-use fencepost_scenarios::internal::is_election_check;
+use fencepost_scenarios::verdict::audit::Check;
+use fencepost_scenarios::verdict::audit::checks::is_election_check;
 
 use super::profile::Profile;
 use crate::server::Kind;

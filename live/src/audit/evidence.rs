@@ -15,7 +15,7 @@
 
 use std::time::{Duration, Instant};
 
-use fencepost_scenarios::audit::{Check, Step};
+use fencepost_scenarios::verdict::audit::{Check, Step};
 
 use super::finding::Finding;
 use super::log::{A, Call, Completion, LeaderEvent, Log, Mark, Phase, TimedMark, name};

@@ -17,7 +17,7 @@
 mod election;
 mod usage;
 
-use fencepost_scenarios::audit::Check;
+use fencepost_scenarios::verdict::audit::Check;
 
 use super::log::{CLIENTS, Phase};
 use super::profile::{Profile, Target};

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use fencepost_scenarios::audit::Check;
+use fencepost_scenarios::verdict::audit::Check;
 
 /// The checks that one experiment has passed, failed or left undecided.
 #[derive(Clone, Debug, Default)]

@@ -23,7 +23,7 @@ mod waiter;
 
 use std::time::Instant;
 
-use fencepost_scenarios::audit::Check;
+use fencepost_scenarios::verdict::audit::Check;
 
 use super::experiment::{Usage, owner_check};
 use super::finding::{Finding, Observations, span};

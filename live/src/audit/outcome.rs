@@ -10,7 +10,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use fencepost_scenarios::audit::Check;
+use fencepost_scenarios::verdict::audit::Check;
 
 use super::experiment::Experiment;
 use super::finding::{Inconclusive, Observations, span};

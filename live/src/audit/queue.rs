@@ -7,7 +7,7 @@
 
 use std::collections::VecDeque;
 
-use fencepost_scenarios::audit::Check;
+use fencepost_scenarios::verdict::audit::Check;
 
 use super::card::Card;
 use super::experiment::Experiment;

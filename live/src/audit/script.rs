@@ -30,7 +30,7 @@ mod waiters;
 
 use std::time::{Duration, Instant};
 
-use fencepost_scenarios::audit::Check;
+use fencepost_scenarios::verdict::audit::Check;
 
 use super::experiment::Experiment;
 use super::finding::{Finding, span};

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use fencepost_scenarios::audit::Check;
+use fencepost_scenarios::verdict::audit::Check;
 
 use super::finding::{Finding, Observations};
 use super::log::{A, B, CLIENTS, Call, Caller, Completion, Log, Mark, Phase, TimedMark};

@@ -5,8 +5,9 @@
 //! TLS gets a second try with `sslmode=disable`, and otherwise the report names the feature instead of
 //! blaming the job.
 
-use fencepost_logs::internal::Secrets;
-use fencepost_scenarios::internal::job::{ConditionResult, Fix, JobAudit, Obstacle};
+use fencepost_logs::secrets::Secrets;
+use fencepost_scenarios::verdict::fix::Fix;
+use fencepost_scenarios::verdict::job::{ConditionResult, JobAudit, Obstacle};
 
 use super::cause::investigate;
 use super::execution::testbed::Testbed;

@@ -13,7 +13,9 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::internal::job::{Anomaly, Condition, Difference, Finding, Harm, Schedule, Switches};
+use fencepost_scenarios::definition::job::{Condition, Schedule, Switches};
+use fencepost_scenarios::verdict::fix::Anomaly;
+use fencepost_scenarios::verdict::job::{Difference, Finding, Harm};
 
 use super::comparison::crash::crash_of;
 use super::comparison::judge;

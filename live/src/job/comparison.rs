@@ -62,7 +62,7 @@ pub(crate) mod work_split;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::internal::job::{Condition, Job, Schedule};
+use fencepost_scenarios::definition::job::{Condition, Job, Schedule};
 
 use self::classifier::{Classifier, Comparison};
 use self::overwrite::masked_overwrite;
@@ -268,7 +268,7 @@ mod tests {
 
     #[test]
     fn an_order_is_ranked_by_the_least_that_it_must_leave_out() {
-        use Participation::{Indeterminate, Optional, Required};
+        use crate::job::comparison::Participation::{Indeterminate, Optional, Required};
         let instance = |program, participation| TrialInstance { program, participation };
         let same = permutations(&[instance(0, Required), instance(0, Indeterminate), instance(0, Optional)]);
         assert_eq!(

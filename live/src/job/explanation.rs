@@ -42,9 +42,9 @@ pub(crate) mod wording;
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::internal::job::{
-    Allowance, Anomaly, Cycle, Difference, Finding, Harm, Mistake, Schedule, Setting,
-};
+use fencepost_scenarios::definition::job::{Allowance, Schedule, Setting};
+use fencepost_scenarios::verdict::fix::{Anomaly, Cycle};
+use fencepost_scenarios::verdict::job::{Difference, Finding, Harm, Mistake};
 
 use self::cycle::description::Highlights;
 use self::cycle::{Basis, History, Race};

@@ -26,8 +26,10 @@ mod constraint;
 mod second_item;
 mod section;
 
-use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{Condition, Finding, Fix, FixStatus, Job, JobAudit};
+use fencepost_scenarios::definition::job::{Condition, Job};
+use fencepost_scenarios::verdict::audit::Status;
+use fencepost_scenarios::verdict::fix::{Fix, FixStatus};
+use fencepost_scenarios::verdict::job::{Finding, JobAudit};
 
 use self::assessment::Assessment;
 use self::candidates::Candidate;

@@ -46,8 +46,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, OnceLock};
 
-use fencepost_logs::internal::Secrets;
-use fencepost_scenarios::internal::job::{Actor, Contact, Job, Obstacle};
+use fencepost_logs::secrets::Secrets;
+use fencepost_scenarios::definition::job::Job;
+use fencepost_scenarios::verdict::contact::{Actor, Contact};
+use fencepost_scenarios::verdict::job::Obstacle;
 
 use super::servers::schema::Schema;
 use crate::Error;

@@ -2,8 +2,8 @@
 
 use std::sync::atomic::AtomicBool;
 
-use fencepost_logs::internal::Secrets;
-use fencepost_scenarios::internal::job::JobAudit;
+use fencepost_logs::secrets::Secrets;
+use fencepost_scenarios::verdict::job::JobAudit;
 
 /// The user's side of a running audit.
 pub struct Operator<'a> {

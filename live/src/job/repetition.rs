@@ -12,10 +12,9 @@ use std::collections::BTreeMap;
 use std::slice;
 use std::time::Duration;
 
-use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{
-    Allowance, Condition, ConditionResult, Job, JobAudit, Obstacle, Schedule,
-};
+use fencepost_scenarios::definition::job::{Allowance, Condition, Job, Schedule};
+use fencepost_scenarios::verdict::audit::Status;
+use fencepost_scenarios::verdict::job::{ConditionResult, JobAudit, Obstacle};
 
 use self::boundary::{RUNS_MAX, Series};
 use self::second_runs::first_runs_to_try;

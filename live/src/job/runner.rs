@@ -6,7 +6,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use fencepost_scenarios::internal::job::Schedule;
+use fencepost_scenarios::definition::job::Schedule;
 
 use super::comparison::expiry::Expiry;
 use super::comparison::profile::Profile;

@@ -45,7 +45,8 @@ mod switches;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use fencepost_scenarios::internal::job::{Condition, ConditionResult, Job, JobAudit, Schedule, Switches};
+use fencepost_scenarios::definition::job::{Condition, Job, Schedule, Switches};
+use fencepost_scenarios::verdict::job::{ConditionResult, JobAudit};
 
 use self::calibration::{Calibration, Untestable};
 use self::crashes::Crashes;

@@ -36,9 +36,9 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use fencepost_logs::internal::Secrets;
-use fencepost_scenarios::internal::job::Job;
-use fencepost_scenarios::storage::Storage;
+use fencepost_logs::secrets::Secrets;
+use fencepost_scenarios::definition::job::Job;
+use fencepost_scenarios::definition::storage::Storage;
 
 use self::endpoint::{Call, Effects, Listening, serve};
 use self::gate::{CLIENTS, Gate};

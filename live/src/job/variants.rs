@@ -6,8 +6,9 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{ConditionResult, Job, JobAudit, Schedule, Variety};
+use fencepost_scenarios::definition::job::{Job, Schedule};
+use fencepost_scenarios::verdict::audit::Status;
+use fencepost_scenarios::verdict::job::{ConditionResult, JobAudit, Variety};
 
 use super::execution::parallel::SpareWork;
 use super::execution::placeholder::has_placeholders;

@@ -2,12 +2,12 @@
 
 use fencepost_models::base::aims::CLIENTS;
 use fencepost_scenarios::Scenario;
-use fencepost_scenarios::fault::scene::is_client;
-use fencepost_scenarios::fault::strike::can_strike;
-use fencepost_scenarios::fault::telling::in_words;
-use fencepost_scenarios::fault::{Template, kinds, scene};
+use fencepost_scenarios::definition::fault::scene::{self, is_client};
+use fencepost_scenarios::definition::fault::strike::can_strike;
+use fencepost_scenarios::definition::fault::telling::in_words;
+use fencepost_scenarios::definition::fault::{Template, kinds};
+use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Fault, FaultKind, Shape, Target, Trigger};
-use fencepost_sim::internal::Action;
 
 use super::plain_row;
 use crate::error::Error;

@@ -1,8 +1,9 @@
 //! Decides which parameters a real run can follow.
 
 use fencepost_models::catalogue::behaviour;
-use fencepost_scenarios::parameters::{Origin, Parameter};
-use fencepost_scenarios::{Scenario, Span, quantity};
+use fencepost_scenarios::definition::parameters::{Origin, Parameter};
+use fencepost_scenarios::syntax::quantity;
+use fencepost_scenarios::{Scenario, Span};
 
 use super::sample;
 use crate::error::Error;

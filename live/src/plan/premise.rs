@@ -5,7 +5,7 @@
 
 use fencepost_models::client::lock::{ClientMisuse, DataPlacement, LockInfo};
 use fencepost_scenarios::Scenario;
-use fencepost_scenarios::parameters::{Origin, Parameter};
+use fencepost_scenarios::definition::parameters::{Origin, Parameter};
 
 use super::faults::is_client_side;
 use crate::error::Error;

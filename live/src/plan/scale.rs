@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use fencepost_scenarios::fault::Template;
-use fencepost_scenarios::fault::scene::is_client;
-use fencepost_scenarios::parameters::Parameter;
-use fencepost_scenarios::{Scenario, Span, quantity};
+use fencepost_scenarios::definition::fault::Template;
+use fencepost_scenarios::definition::fault::scene::is_client;
+use fencepost_scenarios::definition::parameters::Parameter;
+use fencepost_scenarios::syntax::quantity;
+use fencepost_scenarios::{Scenario, Span};
 use fencepost_sim::fault::FaultKind;
 
 use super::nanos;

@@ -7,11 +7,9 @@ pub(crate) type Result<T> = std::result::Result<T, Error>;
 
 /// A failure of a server or an adapter.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// A program or library is not installed.
     #[error("{name} was not found. To install it:\n  {install}")]
-    #[non_exhaustive]
     Missing {
         /// The program or library.
         name: String,
@@ -23,7 +21,6 @@ pub enum Error {
     Unsupported(String),
     /// A child process exited, hung or broke the protocol.
     #[error("{problem}{}", quote(tail))]
-    #[non_exhaustive]
     Failed {
         /// The process and its failure.
         problem: String,
@@ -32,7 +29,6 @@ pub enum Error {
     },
     /// A system call failed.
     #[error("cannot {action}: {cause}")]
-    #[non_exhaustive]
     Io {
         /// The attempted action.
         action: String,

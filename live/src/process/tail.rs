@@ -5,7 +5,7 @@ use std::io::{self, PipeReader, Write};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use fencepost_logs::internal::Secrets;
+use fencepost_logs::secrets::Secrets;
 
 use super::{background, lock, poll};
 

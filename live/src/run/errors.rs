@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use fencepost_scenarios::measurement::AdapterError;
+use fencepost_scenarios::definition::measurement::AdapterError;
 
 use crate::adapter::RequestOutcome;
 

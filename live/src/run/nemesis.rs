@@ -1,8 +1,8 @@
 //! Triggers faults and selects their targets, by the same rules as the simulator.
 
-use fencepost_scenarios::fault::scene::is_client;
+use fencepost_scenarios::definition::fault::scene::is_client;
+use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Shape, Target, Trigger};
-use fencepost_sim::internal::Action;
 use fencepost_sim::{RngDomain, RngStream};
 
 use super::effects::Effect;

@@ -1,7 +1,8 @@
 //! The kinds of cluster and their settings.
 
-use fencepost_scenarios::internal::AuditServer;
 use std::time::Duration;
+
+use fencepost_scenarios::definition::server::AuditServer;
 
 use super::{clock, system};
 use crate::process::{Error, Result};

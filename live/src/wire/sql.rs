@@ -13,7 +13,7 @@
 //! do without one.
 
 mod rows;
-mod script;
+pub(crate) mod script;
 mod token;
 
 use std::mem;

@@ -15,7 +15,6 @@ use fencepost_linear::operation::Moment;
 
 /// A period in which a client is known to have believed that it held a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Hold {
     /// The lock.
     pub lock: Name,
@@ -51,7 +50,6 @@ pub(super) enum Origin {
 
 /// A grant to a client while all permits were held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Overlap {
     /// The earlier hold, as an index into [`Holders::holds`]. Of several, the one whose end freed a permit.
     pub older: usize,
@@ -71,7 +69,6 @@ pub(super) struct Takeover {
 
 /// The clients' view of the locks of a history.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Holders {
     /// The holds, by lock and then by start. For a streamed history, only those that may overlap another.
     pub holds: Vec<Hold>,

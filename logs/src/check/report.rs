@@ -18,7 +18,6 @@ use crate::skipped::Skipped;
 
 /// The verdicts, counts and assumptions of one history.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Report {
     /// The verdict on the lock service, if the history has lock operations and shows enough of the service.
     pub lock: Option<Judgement>,
@@ -73,7 +72,6 @@ pub fn verdict(report: &Report) -> Status {
 
 /// A verdict without its evidence, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Status {
     /// The history satisfies its models. It may still have double holders.
     Ok,

@@ -17,7 +17,6 @@ use crate::labels::Labels;
 
 /// A write or a debit in a history that also has lock operations.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Write {
     /// The grant that the process was using, as an index into [`Holders::holds`]. `None` if it never had one.
     pub hold: Option<usize>,
@@ -89,7 +88,6 @@ pub(super) fn attribute(events: &[Event], holders: &Holders, labels: &Labels) ->
 
 /// The anomalies of a ledger, as its reads show them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Debits {
     /// The debits that were acknowledged or read, and are missing from the last read.
     pub lost: Vec<Value>,

@@ -1,6 +1,6 @@
 //! Locks in a hash, such as Redisson's, in the output of `MONITOR`.
 
-use fencepost_logs::internal::timing;
+use fencepost_logs::check::timing::timing;
 use fencepost_logs::{Options, Report, Source, Status};
 
 use crate::{overlaps, passes, try_check};

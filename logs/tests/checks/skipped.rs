@@ -1,6 +1,6 @@
 //! Lines that are no operations: those that hide nothing pass, and each kind that mentions a lock is quoted.
 
-use fencepost_logs::internal::skipped;
+use fencepost_logs::check::report::skipped;
 use fencepost_logs::{Options, Report, Source, Status, check};
 
 use crate::{application, lines, passes, report, try_check};

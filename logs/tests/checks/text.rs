@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use fencepost_logs::internal::{Phase, timing};
+use fencepost_logs::check::timing::{Phase, timing};
 use fencepost_logs::{Field, Options, Order, Report, Source, Status, check};
 
 use crate::{application, assert_refused, overlaps, passes, report, try_check};

@@ -9,7 +9,6 @@ use fencepost_sim::Keepalive;
 
 /// A client's handling of requests to the lock service, including that of the driver underneath it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RequestPolicy {
     /// The time for which the client waits for a response.
     pub timeout: Timeout,
@@ -50,7 +49,6 @@ pub(crate) struct Multiplexing {
 
 /// The source of a client's request timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Timeout {
     /// The application chooses it, so a parameter of the scenario applies.
     Application,
@@ -64,7 +62,6 @@ pub enum Timeout {
 
 /// The requests that a client resends, with the greatest number of resends and the delay before each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Resends {
     /// No request.
     Never,
@@ -89,7 +86,6 @@ pub struct Backoff {
 
 /// A client's reaction to a broken connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Reconnect {
     /// The next request fails, and the one after it reconnects.
     AfterFailure,
@@ -105,7 +101,6 @@ pub enum Reconnect {
 
 /// The effect of a renewal that ends in an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum FailedRenewal {
     /// The library does not renew on its own. An application that does is assumed to carry on.
     Manual,
@@ -118,7 +113,6 @@ pub enum FailedRenewal {
 
 /// The fate of an acquire that got no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum UnansweredAcquire {
     /// The client sends a release.
     Released,
@@ -130,7 +124,6 @@ pub enum UnansweredAcquire {
 
 /// The holders that share an owner value, and so pass each other's owner checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum OwnerScope {
     /// Each grant has its own value.
     Grant,

@@ -22,50 +22,42 @@ impl LockInfo {
     }
 
     /// Returns the settings for the fsync latency of a lock's servers. Custom locks too name them `SYSTEM_fsync`.
-    #[doc(hidden)]
     pub fn fsync_settings(&self) -> impl Iterator<Item = &'static Setting> + use<> {
         self.family.settings.iter().filter(|setting| setting.name.ends_with("_fsync"))
     }
 
     /// Returns a library's own names for its settings. Any other lock has none.
-    #[doc(hidden)]
     pub fn own_names(&self) -> &'static [OwnName] {
         Library::of(self).map_or(&[], |library| library.own_names)
     }
 
     /// Returns `true` for a library that exists to run a scheduled job on one node.
-    #[doc(hidden)]
     pub fn is_scheduler(&self) -> bool {
         Library::of(self).is_some_and(|library| library.is_scheduler)
     }
 
     /// Returns the lease that the lock's servers grant to a client that asks for `requested_ns`, in nanoseconds.
-    #[doc(hidden)]
     pub fn granted_lease_ns(&self, requested_ns: i64) -> i64 {
         self.profile().granted_lease(Duration::from_nanos(requested_ns.unsigned_abs())).as_nanos() as i64
     }
 
     /// Returns `true` if the lock's servers watch each other, so that they can fail over.
-    #[doc(hidden)]
     pub fn has_heartbeats(&self) -> bool {
         self.profile().failover_setting.is_some()
             || self.family.aims.events.contains(&crate::consensus::ELECTED)
     }
 
     /// Returns `true` if the library reports a suspended connection at the holder's deadline, as ZooKeeper's clients do.
-    #[doc(hidden)]
     pub fn reports_suspension(&'static self) -> bool {
         base_lock(self).profile().reports_suspension
     }
 
     /// Returns `true` if one client has the first primary's address, while the others discover the current one.
-    #[doc(hidden)]
     pub fn has_stale_address(&self) -> bool {
         self.profile().has_stale_address
     }
 
     /// Returns `true` for the built-in baseline whose clients take no lock.
-    #[doc(hidden)]
     pub fn is_unlocked(&self) -> bool {
         crate::systems::none::LOCKS.contains(self)
     }
@@ -90,7 +82,6 @@ pub fn has_own_retry_delay(lock: &LockInfo) -> bool {
 impl RunConfig {
     /// Returns why the real library would refuse the configured timings, or `None` if it accepts them. The model runs
     /// with any.
-    #[doc(hidden)]
     pub fn library_refusal(&self) -> Option<&'static str> {
         (Library::of(self.lock)?.refusal)(self)
     }

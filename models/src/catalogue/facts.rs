@@ -3,7 +3,7 @@
 //! A fact that nothing declares takes its worst value. The swarm holds each fact to the runs of every built-in lock.
 
 use fencepost_checker::history::RetryPolicy;
-use fencepost_checker::internal::proof::{Facts, Job};
+use fencepost_checker::proof::{Facts, Job};
 use fencepost_sim::fault::FaultKind;
 
 use super::advice;

@@ -18,7 +18,6 @@ pub use names::{Literal, Notation, OwnName};
 
 /// A lock library, as it behaves out of the box.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Library {
     /// The library as a lock: its name, the modelled API, and its behaviour. Use it like any other lock.
     pub lock: LockInfo,

@@ -6,7 +6,6 @@ use crate::base::setting::{Setting, Settings};
 
 /// A defect of a lock that the checker's blame describes only in general terms.
 #[derive(Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct KnownDefect {
     /// The blame that it earns, or `None` if it only makes the lock stay stuck. A client's worker is ignored.
     pub(crate) blame: Option<Blame>,
@@ -39,7 +38,6 @@ impl KnownDefect {
 
 /// A value that a server setting needs so that acknowledged commits survive.
 #[derive(Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Safeguard {
     /// The setting.
     pub setting: &'static Setting,
@@ -58,7 +56,6 @@ impl Safeguard {
 
 /// A setting that takes effect only under some options of another.
 #[derive(Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Prerequisite {
     /// The name of the dependent setting.
     pub of: &'static str,

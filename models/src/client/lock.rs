@@ -339,7 +339,6 @@ pub trait Service: 'static {
     fn on_fault(&self, notice: &FaultEvent);
 
     /// Creates a worker's connection to data on these servers, or returns `None` if they cannot hold any.
-    #[doc(hidden)]
     fn connect_to_data(&self, _node: &Node, _config: &RunConfig) -> Option<AnyAccess> {
         None
     }

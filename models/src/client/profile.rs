@@ -12,7 +12,6 @@ use crate::base::setting::Setting;
 
 /// The way in which a grant stays alive, and so the freedom that the lock leaves its client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Lifetime {
     /// A lease that the client may renew.
     Renewable,
@@ -37,7 +36,6 @@ impl Lifetime {
     }
 
     /// Returns `true` if a grant ends with its database session or transaction.
-    #[doc(hidden)]
     pub const fn is_database_session(self) -> bool {
         matches!(self, Lifetime::Connection | Lifetime::Transaction)
     }
@@ -48,7 +46,6 @@ pub(crate) const SEPARATOR: char = '@';
 
 /// The servers of a lock family, as a place where the clients of another family can run too.
 #[derive(Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Deployment {
     /// The value of the parameter `deployment`.
     pub name: &'static str,
@@ -117,7 +114,6 @@ pub struct Profile {
     /// The shortest and the longest lease that the service grants. A simulation uses the nearest, whatever the client requests.
     pub lease_limits: (Duration, Duration),
     /// Whether the real service rejects a request beyond those limits, instead of adjusting it.
-    #[doc(hidden)]
     pub rejects_other_leases: bool,
     /// Whether renewals start with a session that spans many grants, instead of with each grant.
     pub renews_session: bool,
@@ -152,13 +148,10 @@ pub struct Profile {
     /// The storage system on which the lock runs, by the name that `--storage` takes.
     pub storage: Option<&'static str>,
     /// Whether the model of that system can hold the data as well.
-    #[doc(hidden)]
     pub can_hold_data: bool,
     /// Whether the library draws each process's owner name at random, so that no setting can make two share one.
-    #[doc(hidden)]
     pub has_random_identity: bool,
     /// Whether the library runs its statements in a transaction of its own, whatever the application has open.
-    #[doc(hidden)]
     pub has_own_transaction: bool,
     /// Whether clients reach the service through a connection pooler.
     pub has_pooler: bool,

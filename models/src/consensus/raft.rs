@@ -33,8 +33,6 @@ use super::Flaw;
 use election::Votes;
 use replication::LeaderState;
 
-pub use crate::compat::raft::*;
-
 /// The configuration shared by all members of a group.
 #[derive(Clone, Copy, Debug)]
 pub struct Config {

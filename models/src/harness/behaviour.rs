@@ -139,13 +139,11 @@ impl RunConfig {
     }
 
     /// Returns `true` if a holder releases the lock when it is told to stop.
-    #[doc(hidden)]
     pub fn releases_on_sigterm(&self) -> bool {
         self.settings.choice(&ON_SIGTERM) == "release"
     }
 
     /// Returns `true` if each process counts the ticks of a scheduled task from its own start.
-    #[doc(hidden)]
     pub fn has_own_phases(&self) -> bool {
         self.workload.pace == Pace::AtEachTick && self.settings.choice(&SCHEDULE) != "cron"
     }
@@ -218,7 +216,6 @@ impl RunConfig {
     }
 
     /// Returns the location of the data in this run.
-    #[doc(hidden)]
     pub fn data(&self) -> DataPlacement {
         let is_shared = self.settings.choice(&DATA) == "shared" && self.profile().can_hold_data;
         match self.lock.data {
@@ -228,7 +225,6 @@ impl RunConfig {
     }
 
     /// Returns `true` if `data=shared` has moved the data to the lock's servers.
-    #[doc(hidden)]
     pub fn is_data_moved(&self) -> bool {
         self.data() != self.lock.data
     }

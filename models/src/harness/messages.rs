@@ -15,7 +15,6 @@ use crate::recording::recorder::Recorder;
 
 /// A request or a response of an operation that is in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct MarkedMessage {
     /// The event that the message marks, such as `renew-request`.
     pub event: &'static str,

@@ -30,7 +30,6 @@ pub const MISTAKE: Setting = Setting::choice(
 
 /// A mistake in the code that calls a lock library. Unless stated otherwise, every client makes it in every job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Mistake {
     /// The transaction commits after the lock is released, as when a `@Transactional` method unlocks
     /// (redisson/redisson#2183).

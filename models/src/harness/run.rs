@@ -8,7 +8,6 @@ use fencepost_checker::history::{
     self, Entry, Event, F, Header, LockId, NodeId, Resource, WorkerId, compact,
 };
 use fencepost_sim::fault::{Fault, Target};
-use fencepost_sim::internal::acting_fault;
 use fencepost_sim::{Latency, Probe, RngDomain, RngStream, RunEnd, Trace, World};
 
 use crate::base::aims::{CLIENTS, EVERYBODY, FaultTargets};
@@ -87,7 +86,6 @@ pub fn run_compact_inspected(config: &RunConfig) -> (RunOutput, Observations) {
 }
 
 /// Runs `config`, and returns only the notes of its models.
-#[doc(hidden)]
 pub fn run_for_notes(config: &RunConfig) -> Notes {
     let notes = Rc::new(Cell::default());
     let supervisor = Supervisor::new(|| ControlFlow::Continue(()));
@@ -203,7 +201,7 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     let (fault_recorder, fault_service) = (recorder.clone(), service.clone());
     let scheduled = Vec::from_iter((0..is_possible.len()).filter(|index| is_possible[*index]));
     world.observe_faults(move |notice| {
-        if let Some(index) = acting_fault(fault_recorder.probe()) {
+        if let Some(index) = fault_recorder.probe().acting_fault() {
             fault_recorder.note_effect(scheduled[index]);
         }
         fault_recorder.nemesis(notice);

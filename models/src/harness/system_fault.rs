@@ -1,7 +1,7 @@
 //! The declaration of a kind of fault that belongs to one system. The parser, the reference, `list` and `hunt` all read it.
 
 use fencepost_sim::fault::Fault;
-use fencepost_sim::internal::system_fault::SystemKind;
+use fencepost_sim::system_fault::SystemKind;
 
 use crate::base::aims::{FaultTargets, Role};
 

@@ -13,7 +13,6 @@ use super::recorder::Recorder;
 
 /// The knowledge of one running process. The default means that it is down or exposes nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ServerState {
     /// The lock to describe, which the inspector sets to the one that was granted last.
     pub lock: LockId,
@@ -35,7 +34,6 @@ pub struct ServerState {
 
 /// The end of a lease on one of the server's clocks, in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Expiry {
     /// A reading of the wall clock.
     Wall(i64),
@@ -45,7 +43,6 @@ pub enum Expiry {
 
 /// The state of a Raft member.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RaftState {
     /// The current term.
     pub term: u64,
@@ -57,7 +54,6 @@ pub struct RaftState {
 
 /// An entry in a member's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LogEntry {
     /// The log index.
     pub index: u64,
@@ -75,7 +71,6 @@ pub struct LogEntry {
 
 /// A change in the state of a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Sample {
     /// The true time, in nanoseconds.
     pub time_ns: u64,
@@ -89,7 +84,6 @@ pub struct Sample {
 
 /// Everything that was observed in a run besides its history.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Observations {
     /// The changes of state, in chronological order.
     pub samples: Vec<Sample>,

@@ -15,7 +15,6 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use fencepost_checker::history::{self, Nemesis};
-use fencepost_sim::internal::probe_of;
 use fencepost_sim::{Node, NodeId, Probe};
 use futures_util::future::select;
 
@@ -73,7 +72,7 @@ struct Gap {
 /// Events.
 impl Lull {
     pub(crate) fn of(node: &Node) -> Lull {
-        Lull::of_world(&probe_of(node))
+        Lull::of_world(&Probe::of(node))
     }
 
     pub(crate) fn of_world(probe: &Probe) -> Lull {

@@ -6,8 +6,7 @@
 use std::ops::RangeBounds;
 
 use fencepost_checker::history::NodeId;
-use fencepost_sim::Node;
-use fencepost_sim::internal::probe_of;
+use fencepost_sim::{Node, Probe};
 
 use super::Shared;
 
@@ -42,7 +41,7 @@ pub enum Note {
 
 /// Notes what a node has just done, if its run collects notes.
 pub(crate) fn note(node: &Node, note: Note) {
-    let probe = probe_of(node);
+    let probe = Probe::of(node);
     if let Some(notes) = Shared::of(&probe).notes.borrow_mut().as_mut() {
         notes.push(probe.now_ns(), NodeId(node.id().0), note);
     }

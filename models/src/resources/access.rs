@@ -48,7 +48,6 @@ impl ResourceAccess for OwnConnection {
 }
 
 /// A [`ResourceAccess`] of any type.
-#[doc(hidden)]
 pub struct AnyAccess(Box<dyn DynAccess>);
 
 impl AnyAccess {

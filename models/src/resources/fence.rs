@@ -107,7 +107,6 @@ pub fn info(mode: FenceMode) -> &'static FenceInfo {
 }
 
 /// Returns the name of `mode` for people. [`FenceInfo::name`] is the one in JSON and CSV, and both select it.
-#[doc(hidden)]
 pub fn label(mode: FenceMode) -> &'static str {
     match mode {
         FenceMode::ReadWrite => "token",

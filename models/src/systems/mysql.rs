@@ -14,7 +14,7 @@
 mod controller;
 mod defects;
 mod galera;
-mod profile;
+pub(crate) mod profile;
 pub(crate) mod replicated;
 mod variants;
 

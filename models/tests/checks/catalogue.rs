@@ -1,8 +1,12 @@
 //! Registration of custom locks. The registry is process-wide, so each test uses its own names.
 
-use fencepost_models::catalogue::{self, LOCKS};
-use fencepost_models::prelude::*;
-use fencepost_models::systems::{none::NoService, redis::Redis};
+use fencepost_models::base::aims::FaultTargets;
+use fencepost_models::base::setting::Setting;
+use fencepost_models::catalogue::{self, Catalogue, CatalogueError, LOCKS};
+use fencepost_models::client::lock::{Family, LockInfo};
+use fencepost_models::harness::run::run_with;
+use fencepost_models::systems::none::NoService;
+use fencepost_models::systems::redis::Redis;
 
 fn lock(name: &'static str, family: &'static str, settings: &[Setting]) -> LockInfo {
     let family = Family {

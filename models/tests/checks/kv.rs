@@ -5,9 +5,14 @@ use std::time::Duration;
 
 use fencepost_checker::analysis::{Analysis, Line, Promise};
 use fencepost_checker::finding::{Blame, ClientBug, FindingKind};
+use fencepost_checker::history::FenceMode;
+use fencepost_models::base::rpc::NoReply;
+use fencepost_models::base::setting::Setting;
 use fencepost_models::catalogue;
+use fencepost_models::client::lock::LockInfo;
+use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run;
-use fencepost_models::prelude::*;
+use fencepost_models::systems::kv::{Kv, KvLock, Version, kv_lock};
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target};
 use proptest::prelude::*;
 use proptest::sample::select;

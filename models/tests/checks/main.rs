@@ -6,7 +6,6 @@ mod again;
 mod agreed_locks;
 mod batch;
 mod catalogue;
-mod compat;
 mod connections;
 mod consensus_costs;
 mod consensus_family;

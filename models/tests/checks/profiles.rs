@@ -4,11 +4,14 @@ use std::env;
 use std::process::Command;
 use std::time::Duration;
 
-use fencepost_checker::history::{RestartPolicy, RetryPolicy};
+use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
+use fencepost_models::base::aims::FaultTargets;
 use fencepost_models::base::setting::Settings;
-use fencepost_models::catalogue::{self, LOCKS, WORKLOADS, behaviour};
-use fencepost_models::harness::run::run;
-use fencepost_models::prelude::*;
+use fencepost_models::catalogue::{self, Catalogue, LOCKS, WORKLOADS, behaviour};
+use fencepost_models::client::lock::{DataPlacement, Family, LockInfo};
+use fencepost_models::client::profile::{Lifetime, Profile};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::{run, run_with};
 use fencepost_models::resources::fence;
 use fencepost_models::systems::none::NoService;
 use fencepost_models::systems::zookeeper;

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use fencepost_checker::finding::{Blame, ResourceFault};
 use fencepost_checker::history::{Event, F, FenceMode};
-use fencepost_checker::internal::proof::Facts;
+use fencepost_checker::proof::Facts;
 use fencepost_checker::{Analysis, analyse};
+use fencepost_models::catalogue::facts::{ServerFaults, facts};
 use fencepost_models::catalogue::{self, WORKLOADS};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
-use fencepost_models::internal::{ServerFaults, facts};
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 /// Fails if a run does what the facts rule out. A wrong fact shows far more often than a loss of data does.

@@ -3,11 +3,12 @@
 use fencepost_checker::finding::Party;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue;
+use fencepost_models::harness::behaviour::DATA;
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::internal::{DATA, FLUSH};
+use fencepost_models::systems::redis::flush::FLUSH;
+use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Fault, FaultKind};
-use fencepost_sim::internal::Action;
-use fencepost_sim::internal::system_fault::SystemKind;
+use fencepost_sim::system_fault::SystemKind;
 
 use crate::support::faults::{MS, SECOND, after_event, at_time, every, node, permanent, role, temporary};
 use crate::support::runs::{analysed, choose, judged, run_config, set};

@@ -1,7 +1,7 @@
 //! The conclusion of an audit, and its limits.
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::audit::{Audit, CheckResult, Severity};
+use fencepost_scenarios::verdict::audit::{Audit, CheckResult, Severity};
 
 use super::known::{Classification, Kind, noun};
 use super::{CheckOutcome, relevant};

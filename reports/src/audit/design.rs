@@ -6,10 +6,10 @@
 mod model;
 mod settings;
 
-use fencepost_scenarios::audit::{Audit, Check, Status};
-use fencepost_scenarios::internal::AuditServer;
-use fencepost_scenarios::review::Design;
-use fencepost_scenarios::selection::RowFilter;
+use fencepost_scenarios::batch::review::Design;
+use fencepost_scenarios::definition::selection::RowFilter;
+use fencepost_scenarios::definition::server::AuditServer;
+use fencepost_scenarios::verdict::audit::{Audit, Check, Status};
 
 use super::{Card, measured};
 use crate::numbers::wrapped;
@@ -20,7 +20,6 @@ const WIDTH: usize = 100;
 
 /// A design that simulates an audited client.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct DesignFile {
     /// The contents of the file.
     pub text: String,

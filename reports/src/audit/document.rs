@@ -1,6 +1,6 @@
 //! The parts of a report card, from which each format takes what it has room for.
 
-use fencepost_scenarios::audit::Audit;
+use fencepost_scenarios::verdict::audit::Audit;
 
 use super::{Card, CheckOutcome, Line};
 use crate::document::{Block, CheckRow, Section};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fencepost_scenarios::audit::{Audit, Behaviour, CheckResult, LossDetection, Severity, Step};
+use fencepost_scenarios::verdict::audit::{Audit, Behaviour, CheckResult, LossDetection, Severity, Step};
 use serde_json::{Value, json};
 
 use super::{CheckOutcome, Classification, Conclusion, measured, one_line, outcome};

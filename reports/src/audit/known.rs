@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use fencepost_scenarios::audit::{Audit, CheckResult, Status};
+use fencepost_scenarios::verdict::audit::{Audit, CheckResult, Status};
 use serde::{Deserialize, Serialize};
 
 use super::one_line;

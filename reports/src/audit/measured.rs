@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fencepost_scenarios::audit::{Audit, Check, LossDetection, Status};
+use fencepost_scenarios::verdict::audit::{Audit, Check, LossDetection, Status};
 
 use crate::story::wording::enumeration;
 

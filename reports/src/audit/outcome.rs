@@ -1,7 +1,7 @@
 //! The result of a check as the reader sees it, after its severity, `--allow` and an interruption are applied.
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::audit::{Audit, CheckResult, Status};
+use fencepost_scenarios::verdict::audit::{Audit, CheckResult, Status};
 
 use crate::signal::{Label, Signal};
 

@@ -5,10 +5,11 @@
 //! worst anomaly, and sometimes of a milder one.
 
 use fencepost_checker::history::FenceMode;
-use fencepost_scenarios::expectation::Count;
-use fencepost_scenarios::internal::comparison::{Anomaly, Comparison, Condition, Effect, Line};
-use fencepost_scenarios::internal::{Test, fence_label};
-use fencepost_scenarios::parameters::Origin;
+use fencepost_scenarios::definition::design::Test;
+use fencepost_scenarios::definition::expectation::Count;
+use fencepost_scenarios::definition::parameters::Origin;
+use fencepost_scenarios::syntax::fence_names::fence_label;
+use fencepost_scenarios::verdict::comparison::{Anomaly, Comparison, Condition, Effect, Line};
 use fencepost_scenarios::{Row, RowResult, Scenario};
 
 use super::advice::names;

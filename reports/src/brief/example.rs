@@ -6,10 +6,12 @@
 use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::workload::Harm;
-use fencepost_scenarios::expectation::{Count, Measure};
-use fencepost_scenarios::internal::comparison::Line;
-use fencepost_scenarios::internal::{Focus, Rerun, fence_label};
-use fencepost_scenarios::trial::Baseline;
+use fencepost_scenarios::definition::expectation::{Count, Measure};
+use fencepost_scenarios::definition::focus::Focus;
+use fencepost_scenarios::execution::rerun::Rerun;
+use fencepost_scenarios::syntax::fence_names::fence_label;
+use fencepost_scenarios::verdict::comparison::Line;
+use fencepost_scenarios::verdict::trial::Baseline;
 use fencepost_scenarios::verdict::{Case, LockVerdict, sound_fences};
 use fencepost_scenarios::{Row, RowResult, Scenario};
 

@@ -1,6 +1,7 @@
 //! The headline scenarios, and the systems that each one compares on its first screen.
 
-use fencepost_scenarios::{Scenario, builtin};
+use fencepost_scenarios::Scenario;
+use fencepost_scenarios::file::builtin;
 
 /// What a headline scenario shows of its results.
 pub(super) struct Lineup {
@@ -57,8 +58,8 @@ impl Lineup {
 #[cfg(test)]
 mod tests {
     use fencepost_scenarios::Verdict;
-    use fencepost_scenarios::runner::{Options, run_scenario};
-    use fencepost_scenarios::selection::{RowFilter, Selection};
+    use fencepost_scenarios::definition::selection::{RowFilter, Selection};
+    use fencepost_scenarios::execution::runner::{Options, run_scenario};
 
     use super::*;
 

@@ -7,8 +7,9 @@
 //! ```
 
 use fencepost_checker::history::FenceMode;
-use fencepost_scenarios::expectation::Count;
-use fencepost_scenarios::internal::{Focus, fence_label};
+use fencepost_scenarios::definition::expectation::Count;
+use fencepost_scenarios::definition::focus::Focus;
+use fencepost_scenarios::syntax::fence_names::fence_label;
 use fencepost_scenarios::verdict::LockVerdict;
 use fencepost_scenarios::{RowResult, Verdict};
 

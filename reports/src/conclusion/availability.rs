@@ -3,7 +3,7 @@
 //! An *outage* is a period in which a client wants the lock and no running client holds it. Rows share their seeds, so
 //! a lock is represented by its worst row and not by their sum.
 
-use fencepost_scenarios::expectation::{Count, Measure};
+use fencepost_scenarios::definition::expectation::{Count, Measure};
 use fencepost_scenarios::verdict::{stuck_runs, unfinished_runs};
 use fencepost_scenarios::{Reading, Results, RowResult};
 

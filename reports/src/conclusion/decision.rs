@@ -2,8 +2,8 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::Verdict;
-use fencepost_scenarios::expectation::Count;
-use fencepost_scenarios::internal::fence_label;
+use fencepost_scenarios::definition::expectation::Count;
+use fencepost_scenarios::syntax::fence_names::fence_label;
 use fencepost_scenarios::verdict::{Choice, LockVerdict, Standing};
 
 use super::standing::{alternatives, signal};

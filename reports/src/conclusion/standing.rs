@@ -2,7 +2,7 @@
 //! from all its fences in one workload.
 
 use fencepost_checker::history::FenceMode;
-use fencepost_scenarios::internal::fence_label;
+use fencepost_scenarios::syntax::fence_names::fence_label;
 use fencepost_scenarios::verdict::{LockVerdict, Standing};
 
 use super::either;

@@ -4,14 +4,17 @@
 //! symptom, add the timing and the changes that helped.
 
 use fencepost_models::workload::Pace;
-use fencepost_scenarios::internal::incident::{
-    Answer, Context, Diagnosis, Effect, Fix, LockState, Misfit, Reproduction, Status, Suspect, Symptom,
-    Wording,
-};
-use fencepost_scenarios::internal::{Removal, cure, describe};
-use fencepost_scenarios::quantity::Kind;
-use fencepost_scenarios::trial::Change;
+use fencepost_scenarios::advice::incident::{Effect, Fix, Reproduction};
+use fencepost_scenarios::batch::incident::{Diagnosis, Status, Suspect};
+use fencepost_scenarios::definition::incident::Symptom;
+use fencepost_scenarios::failure::Removal;
+use fencepost_scenarios::failure::question::{Answer, LockState};
+use fencepost_scenarios::failure::views::{cure, describe};
+use fencepost_scenarios::failure::wording::{Context, Wording};
+use fencepost_scenarios::file::change::Change;
+use fencepost_scenarios::syntax::quantity::Kind;
 use fencepost_scenarios::verdict::Cause;
+use fencepost_scenarios::verdict::incident::Misfit;
 
 use super::time;
 use crate::document::{Block, Section, Term};

@@ -10,7 +10,8 @@ mod sql;
 use fencepost_models::catalogue::is_built_in;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::client::profile::Lifetime;
-use fencepost_scenarios::internal::incident::LockState::{self, Expiring, Free, Permanent, Renewed};
+use fencepost_scenarios::failure::question::LockState;
+use fencepost_scenarios::failure::question::LockState::{Expiring, Free, Permanent, Renewed};
 
 /// A way to observe a lock in its store.
 pub(super) struct Inspection {

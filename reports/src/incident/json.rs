@@ -2,9 +2,10 @@
 //!
 //! `docs/schemas/diagnosis.schema.json` describes the fields, which are added, never renamed or reused.
 
-use fencepost_scenarios::internal::incident::{
-    Answer, Effect, Fix, Misfit, Question, Reproduction, Status, Suspect,
-};
+use fencepost_scenarios::advice::incident::{Effect, Fix, Reproduction};
+use fencepost_scenarios::batch::incident::{Status, Suspect};
+use fencepost_scenarios::failure::question::{Answer, Question};
+use fencepost_scenarios::verdict::incident::Misfit;
 use serde_json::{Value, json};
 
 use super::IncidentReport;

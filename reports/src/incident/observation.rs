@@ -1,10 +1,11 @@
 //! The questions of a diagnosis in terms of the user's own store: the commands that answer them, the output that each
 //! answer corresponds to, and the way to free the lock.
 
-use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::internal::incident::{
-    Answer, Diagnosis, LockState, Question, Replies, Shortlist, Symptom,
-};
+use fencepost_scenarios::batch::incident::Diagnosis;
+use fencepost_scenarios::batch::incident::shortlist::{Replies, Shortlist};
+use fencepost_scenarios::definition::incident::Symptom;
+use fencepost_scenarios::failure::question::{Answer, LockState, Question};
+use fencepost_scenarios::output::command_line::Program;
 
 use super::IncidentReport;
 use super::inspection::{Inspection, Recovery};

@@ -2,9 +2,13 @@
 
 use fencepost_models::catalogue::Library;
 use fencepost_models::client::lock::LockInfo;
-use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::internal::incident::{Diagnosis, Misfit, Shortlist, Status, Symptom};
-use fencepost_scenarios::internal::{AuditServer, own_name};
+use fencepost_scenarios::batch::incident::shortlist::Shortlist;
+use fencepost_scenarios::batch::incident::{Diagnosis, Status};
+use fencepost_scenarios::definition::incident::Symptom;
+use fencepost_scenarios::definition::server::AuditServer;
+use fencepost_scenarios::file::own_names::own_name;
+use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::verdict::incident::Misfit;
 
 use super::cause::CauseText;
 use super::time;

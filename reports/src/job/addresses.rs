@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::internal::job::{Access, Actor, Contact, JobAudit, advice_on_write};
-use fencepost_scenarios::internal::quoted;
+use fencepost_scenarios::syntax::shell::quoted;
+use fencepost_scenarios::verdict::contact::{Access, Actor, Contact};
+use fencepost_scenarios::verdict::job::{JobAudit, advice_on_write};
 
 use crate::audit::one_line;
 use crate::story::wording::enumeration;

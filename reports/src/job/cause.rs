@@ -1,8 +1,10 @@
 //! Names the anomaly and the mistake of a failed run, and gives the advice that follows from them.
 
-use fencepost_scenarios::internal::JobWording;
-use fencepost_scenarios::internal::job::{Anomaly, Condition, Cycle, Finding, Harm, Mistake};
-use fencepost_scenarios::storage::Storage;
+use fencepost_scenarios::definition::job::Condition;
+use fencepost_scenarios::definition::storage::Storage;
+use fencepost_scenarios::failure::views::JobWording;
+use fencepost_scenarios::verdict::fix::{Anomaly, Cycle};
+use fencepost_scenarios::verdict::job::{Finding, Harm, Mistake};
 
 use crate::audit::one_line;
 

@@ -1,10 +1,9 @@
 //! The first lines of a job's report: the verdict, its reason and the advice that follows from it.
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{
-    Allowance, Condition, ConditionResult, Difference, Finding, Harm, Job, JobAudit, Variety,
-};
+use fencepost_scenarios::definition::job::{Allowance, Condition, Job};
+use fencepost_scenarios::verdict::audit::Status;
+use fencepost_scenarios::verdict::job::{ConditionResult, Difference, Finding, Harm, JobAudit, Variety};
 
 use super::addresses;
 use super::cause::cause;

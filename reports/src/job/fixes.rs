@@ -1,9 +1,10 @@
 //! The fixes that were tried on a job, and the advice that could not be.
 
 use fencepost_checker::history::FenceMode;
-use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{Anomaly, Finding, Fix, FixStatus, Harm, JobAudit, Mistake};
-use fencepost_scenarios::storage::Storage;
+use fencepost_scenarios::definition::storage::Storage;
+use fencepost_scenarios::verdict::audit::Status;
+use fencepost_scenarios::verdict::fix::{Anomaly, Fix, FixStatus};
+use fencepost_scenarios::verdict::job::{Finding, Harm, JobAudit, Mistake};
 
 use super::cause::advice;
 use super::wording::decisive;

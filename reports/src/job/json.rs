@@ -3,19 +3,19 @@
 //! `docs/schemas/job-audit.schema.json` describes the fields, which are added, never renamed or reused.
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::internal::JobWording;
-use fencepost_scenarios::internal::job::{
-    Access, Actor, ConditionResult, Contact, Cycle, Difference, Event, Finding, Fix, FixStatus, Harm,
-    Location, Obstacle, StaleValue,
+use fencepost_scenarios::failure::views::JobWording;
+use fencepost_scenarios::verdict::contact::{Access, Actor, Contact};
+use fencepost_scenarios::verdict::fix::{Cycle, Fix, FixStatus};
+use fencepost_scenarios::verdict::job::{
+    ConditionResult, Difference, Event, Finding, Harm, Location, Obstacle, StaleValue,
 };
 use serde_json::{Value, json};
 
-use super::JobCard;
 use super::cause::anomaly_names;
 use super::conclusion::Conclusion;
 use super::fixes::{self, recipe};
 use super::sections::actor;
-use super::wording;
+use super::{JobCard, wording};
 
 impl JobCard<'_> {
     /// Renders JSON.

@@ -7,9 +7,9 @@
 //!        → num_allocated = 0 (1 in a serial run)
 //! ```
 
-use fencepost_logs::internal::pattern;
-use fencepost_scenarios::internal::job::{Event, EventKind, Location, StaleValue};
-use fencepost_scenarios::internal::shorten;
+use fencepost_logs::pattern::pattern;
+use fencepost_scenarios::syntax::escape::shorten;
+use fencepost_scenarios::verdict::job::{Event, EventKind, Location, StaleValue};
 
 use super::sections::actor;
 use crate::audit::one_line;

@@ -1,7 +1,7 @@
 //! The sections of a job's report, as blocks that every format can render: the steps of a run, its differences from
 //! a serial run, the conditions that were tried, and the command that repeats a schedule.
 
-use fencepost_scenarios::internal::job::{
+use fencepost_scenarios::verdict::job::{
     ConditionResult, Difference, Event, EventKind, Finding, Harm, Variety,
 };
 

@@ -4,8 +4,8 @@
 
 use std::fmt::Write;
 
-use fencepost_scenarios::internal::job::{Event, EventKind};
-use fencepost_scenarios::internal::shorten;
+use fencepost_scenarios::syntax::escape::shorten;
+use fencepost_scenarios::verdict::job::{Event, EventKind};
 
 use super::sections::{action, actor};
 use crate::audit::one_line;

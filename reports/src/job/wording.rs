@@ -1,12 +1,12 @@
 //! The sentences that state a job's damage, its differences from a serial run, and the audit's coverage.
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{
-    Allowance, Anomaly, Condition, ConditionResult, Difference, Finding, Harm, JobAudit,
-};
-use fencepost_scenarios::internal::shorten;
-use fencepost_scenarios::storage::Storage;
+use fencepost_scenarios::definition::job::{Allowance, Condition};
+use fencepost_scenarios::definition::storage::Storage;
+use fencepost_scenarios::syntax::escape::shorten;
+use fencepost_scenarios::verdict::audit::Status;
+use fencepost_scenarios::verdict::fix::Anomaly;
+use fencepost_scenarios::verdict::job::{ConditionResult, Difference, Finding, Harm, JobAudit};
 
 use crate::audit::one_line;
 use crate::numbers::counted;

@@ -1,7 +1,7 @@
 //! JUnit XML output for an audit, with one test case per check.
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::audit::{Audit, Severity};
+use fencepost_scenarios::verdict::audit::{Audit, Severity};
 use quick_junit::SerializeError;
 
 use crate::audit::{Card, CheckOutcome, Line};

@@ -1,9 +1,9 @@
 //! The test cases of a reviewed design: one for its verdict, and one for each test.
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::review::Review;
-use fencepost_scenarios::suite::DesignOutcome;
+use fencepost_scenarios::batch::review::Review;
+use fencepost_scenarios::batch::suite::DesignOutcome;
+use fencepost_scenarios::output::command_line::Program;
 
 use crate::document::{Problem, TestStatus, TestSuite};
 use crate::review::{answer, findings, table};

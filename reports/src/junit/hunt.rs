@@ -1,7 +1,7 @@
 //! JUnit XML output for a hunt: one failing test case per finding, or one case for a search without findings.
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::hunt::{Finding, Report};
+use fencepost_scenarios::batch::hunt::{Finding, Report};
 use quick_junit::SerializeError;
 
 use crate::document::{Problem, TestStatus, TestSuite};

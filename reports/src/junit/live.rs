@@ -1,7 +1,7 @@
 //! JUnit XML output for a measurement on real servers, with one test case per row.
 
-use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::judge::Failure;
+use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::verdict::judge::Failure;
 use fencepost_scenarios::{Results, RowResult, Scenario};
 use quick_junit::SerializeError;
 

@@ -1,6 +1,6 @@
 //! The HTML page for an audit: the conclusion, the checks, and the evidence for each finding.
 
-use fencepost_scenarios::audit::Audit;
+use fencepost_scenarios::verdict::audit::Audit;
 
 use super::parts::{Headline, document};
 use crate::audit::{Card, Cautions};

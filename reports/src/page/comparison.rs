@@ -5,8 +5,8 @@
 
 use askama::Template;
 use fencepost_checker::history::FenceMode;
-use fencepost_scenarios::expectation::Count;
-use fencepost_scenarios::internal::fence_label;
+use fencepost_scenarios::definition::expectation::Count;
+use fencepost_scenarios::syntax::fence_names::fence_label;
 use fencepost_scenarios::verdict::{Claim, LockVerdict, Standing};
 use fencepost_scenarios::{RowResult, Verdict};
 use plotters::prelude::*;

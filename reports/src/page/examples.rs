@@ -6,12 +6,13 @@
 use std::cmp::Reverse;
 
 use fencepost_checker::analyse;
-use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::expectation::{Count, Measure};
-use fencepost_scenarios::internal::fence_label;
-use fencepost_scenarios::trial::Change;
+use fencepost_scenarios::definition::expectation::{Count, Measure};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::file::change::Change;
+use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::syntax::fence_names::fence_label;
 use fencepost_scenarios::verdict::{LockVerdict, Standing, Verdicts};
-use fencepost_scenarios::{Example, Results, Row, RowResult, Scenario, builtin};
+use fencepost_scenarios::{Example, Results, Row, RowResult, Scenario};
 
 use super::exhibit::{Exhibit, Run, outcome};
 use super::pair::{Pair, Simulation};

@@ -5,7 +5,7 @@ use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::{Entry, Header};
 use fencepost_models::harness::run::RunOutput;
 use fencepost_scenarios::Row;
-use fencepost_scenarios::internal::fence_label;
+use fencepost_scenarios::syntax::fence_names::fence_label;
 use fencepost_scenarios::verdict::Phase;
 
 use super::failure_rates::Moment;

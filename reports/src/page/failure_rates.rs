@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use fencepost_models::harness::config::{Reseed, RunConfig};
-use fencepost_scenarios::internal::{Rerun, Symptom};
+use fencepost_scenarios::execution::rerun::Rerun;
+use fencepost_scenarios::verdict::symptom::Symptom;
 
 use crate::story::wording::instant;
 use crate::story::{Emphasis, Step, Story};

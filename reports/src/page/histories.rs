@@ -3,14 +3,14 @@
 use fencepost_checker::history::{Entry, Header};
 use fencepost_checker::{Analysis, Finding};
 use fencepost_linear::judge::{Judgement, Verdict};
-use fencepost_logs::internal::fails_on_double_holders;
+use fencepost_logs::check::report::fails_on_double_holders;
 use fencepost_logs::{Labels as LineLabels, Report, Status};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::internal::exit_of_history;
-use fencepost_scenarios::internal::label_of_fence;
-use fencepost_scenarios::saved::Labels;
+use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::output::saved::Labels;
+use fencepost_scenarios::syntax::fence_names::label_of_fence;
+use fencepost_scenarios::verdict::run::exit_of_history;
 
 use super::exhibit::{Exhibit, Run, outcome};
 use super::legend::legend;

@@ -2,8 +2,8 @@
 
 use askama::Template;
 use fencepost_checker::history::FenceMode;
-use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::matrix::{Cell, Evidence, FAMILIES, Fit, Matrix, Search};
+use fencepost_scenarios::batch::matrix::{Cell, Evidence, FAMILIES, Fit, Matrix, Search};
+use fencepost_scenarios::output::command_line::Program;
 
 use super::pair::{Pair, Simulation};
 use super::parts::Headline;

@@ -7,10 +7,13 @@ use askama::Template;
 use fencepost_checker::history::Event;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{self, RunOutput};
-use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::internal::{Symptom, labelled};
-use fencepost_scenarios::trial::{Baseline, Change, Goal, Outcome};
-use fencepost_scenarios::{Example, Liveness, SeedResult, Verdict, runner, verdict};
+use fencepost_scenarios::execution::runner;
+use fencepost_scenarios::file::change::Change;
+use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::syntax::fence_names::labelled;
+use fencepost_scenarios::verdict::symptom::Symptom;
+use fencepost_scenarios::verdict::trial::{Baseline, Goal, Outcome};
+use fencepost_scenarios::{Example, Liveness, SeedResult, Verdict, verdict};
 
 use super::exhibit::{Exhibit, Run, outcome};
 use super::parts::Badge;

@@ -2,8 +2,8 @@
 
 mod lease_chart;
 
-use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::review::{self, Failure, Review};
+use fencepost_scenarios::batch::review::{self, Failure, Review};
+use fencepost_scenarios::output::command_line::Program;
 
 use super::pair::{Pair, Simulation};
 use super::parts::{Headline, Page};

@@ -1,10 +1,10 @@
 //! The details of a scenario's HTML report: its tables, its replay commands and its settings.
 
-use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::expectation::Count;
-use fencepost_scenarios::internal::{fence_label, label_of_fence};
-use fencepost_scenarios::measurement::Comparison;
-use fencepost_scenarios::parameters::Origin;
+use fencepost_scenarios::definition::expectation::Count;
+use fencepost_scenarios::definition::measurement::Comparison;
+use fencepost_scenarios::definition::parameters::Origin;
+use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::syntax::fence_names::{fence_label, label_of_fence};
 use fencepost_scenarios::verdict::LockVerdict;
 use fencepost_scenarios::{Example, Parameters, Results, RowResult, Scenario};
 

@@ -1,7 +1,7 @@
 //! The report on a scenario: the decision, the chart, an example for each lock, and then the details.
 
-use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::internal::labelled;
+use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::syntax::fence_names::labelled;
 use fencepost_scenarios::verdict::{LockVerdict, Verdicts};
 use fencepost_scenarios::{Example, Results, Row, Scenario};
 
@@ -12,8 +12,7 @@ use super::parts::{Headline, Page};
 use super::rows;
 use super::shrink::Case;
 use crate::conclusion::decision::Decision;
-use crate::conclusion::standing;
-use crate::conclusion::{CleanNote, clean_notes, inconclusive, warnings};
+use crate::conclusion::{CleanNote, clean_notes, inconclusive, standing, warnings};
 use crate::document::{Block, Section};
 use crate::grouping::workloads;
 use crate::injected::injected;

@@ -6,8 +6,8 @@
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, FindingKind};
 use fencepost_models::harness::config::RunConfig;
-use fencepost_scenarios::internal::Rerun;
-use fencepost_scenarios::trial::Change;
+use fencepost_scenarios::execution::rerun::Rerun;
+use fencepost_scenarios::file::change::Change;
 use fencepost_scenarios::{Example, Row, Scenario, SeedResult};
 
 /// The search stops after this much simulated time, in nanoseconds. A limit in wall time would not be reproducible.

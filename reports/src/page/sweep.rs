@@ -1,8 +1,8 @@
 //! The HTML page for a sweep, with a phase diagram for each lock, fence and workload.
 
 use fencepost_scenarios::Results;
-use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::sweep::Sweep;
+use fencepost_scenarios::file::sweep::Sweep;
+use fencepost_scenarios::output::command_line::Program;
 use fencepost_scenarios::verdict::Phase;
 
 use super::parts::{Headline, document};

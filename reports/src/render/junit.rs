@@ -1,6 +1,6 @@
 //! Renders test suites as JUnit XML, which CI servers show as test results.
 
-use fencepost_scenarios::escape;
+use fencepost_scenarios::syntax::escape;
 use quick_junit::{NonSuccessKind, Property, Report, SerializeError, TestCase, TestCaseStatus};
 
 use crate::document::{Problem, TestStatus, TestSuite};

@@ -3,7 +3,7 @@
 //! Layouts that Markdown lacks become plain tables, lists or sections, and figures are left out. Text is escaped, so
 //! that it can neither add markup nor mention a user.
 
-use fencepost_scenarios::escape;
+use fencepost_scenarios::syntax::escape;
 
 use crate::document::{Block, CheckRow, STEP_HEADER, Section, Term};
 

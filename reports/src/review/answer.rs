@@ -3,8 +3,8 @@
 //! `defects` words each defect, and `choice` compares several designs.
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::review::{Assessment, Candidate, Condition, Defect, Review};
-use fencepost_scenarios::storage::Storage;
+use fencepost_scenarios::batch::review::{Assessment, Candidate, Condition, Defect, Review};
+use fencepost_scenarios::definition::storage::Storage;
 
 use super::defects::{describe, lock_defect, testing_gaps};
 use super::{changes, listed, proof, table};

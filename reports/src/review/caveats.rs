@@ -2,8 +2,9 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::Library;
-use fencepost_scenarios::internal::{self, replicated};
-use fencepost_scenarios::review::{Assessment, Condition, Defect, Design, FaultTest, Outcome, Review};
+use fencepost_scenarios::batch::review::{Assessment, Condition, Defect, Design, FaultTest, Outcome, Review};
+use fencepost_scenarios::definition::design;
+use fencepost_scenarios::verdict::design::server_loss::replicated;
 use fencepost_scenarios::verdict::{Cause, Claim};
 
 use super::outage::unavailable;
@@ -88,7 +89,7 @@ fn assumed(review: &Review) -> Option<String> {
             "A retry first looks for its write's ID in the data, and stops if that is there.".to_owned(),
         );
     }
-    if let Some(pooled) = internal::behind_pooler(review.best().design.row().lock) {
+    if let Some(pooled) = design::behind_pooler(review.best().design.row().lock) {
         sentences.push(format!("No pooler shares the lock's session; otherwise review {}.", pooled.name));
     }
     (!sentences.is_empty()).then(|| sentences.join(" "))

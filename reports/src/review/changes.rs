@@ -5,18 +5,23 @@
 //! lock.
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::catalogue::Library;
+use fencepost_models::catalogue::library::{Literal, Notation, OwnName};
+use fencepost_models::catalogue::{Library, advice};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::client::profile::Lifetime;
-use fencepost_models::internal::advice::{self, Hazard};
-use fencepost_models::internal::{Literal, Notation, OwnName};
-use fencepost_scenarios::internal::{Failure, as_literal, cure, labelled, replicated, server_of};
-use fencepost_scenarios::parameters::known;
-use fencepost_scenarios::quantity::{self, Kind, Span};
-use fencepost_scenarios::review::{Assessment, Candidate, Design, Review};
-use fencepost_scenarios::storage::Storage;
-use fencepost_scenarios::trial::Change;
+use fencepost_models::harness::advice::Hazard;
+use fencepost_scenarios::batch::review::{Assessment, Candidate, Design, Review};
+use fencepost_scenarios::definition::design::server_of;
+use fencepost_scenarios::definition::parameters::known;
+use fencepost_scenarios::definition::storage::Storage;
+use fencepost_scenarios::failure::Failure;
+use fencepost_scenarios::failure::views::cure;
+use fencepost_scenarios::file::change::Change;
+use fencepost_scenarios::file::own_names::as_literal;
+use fencepost_scenarios::syntax::fence_names::labelled;
+use fencepost_scenarios::syntax::quantity::{self, Kind, Span};
 use fencepost_scenarios::verdict::Cause;
+use fencepost_scenarios::verdict::design::server_loss::replicated;
 
 use super::{exact, listed, unbroken};
 use crate::recipe::Recipe;

@@ -1,7 +1,7 @@
 //! The conclusion of a review of several designs: which one to use, and why it ranks above each of the others.
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::review::{self, Advantage};
+use fencepost_scenarios::batch::review::{self, Advantage};
 
 use super::answer::{conditions, status};
 use super::{Summary, names};

@@ -6,12 +6,15 @@
 use fencepost_checker::finding::{Blame, ClientBug, ResourceFault};
 use fencepost_checker::history::FenceMode;
 use fencepost_models::workload::Pace;
-use fencepost_scenarios::audit::Check;
-use fencepost_scenarios::expectation::Count;
-use fencepost_scenarios::internal::{self, DataHarm, LockDefect, ServerLoss, Test};
-use fencepost_scenarios::quantity::Kind;
-use fencepost_scenarios::review::{Assessment, Defect, FaultTest, Outcome};
-use fencepost_scenarios::storage::Storage;
+use fencepost_scenarios::batch::review::diagnosis::{self, DataHarm, LockDefect};
+use fencepost_scenarios::batch::review::{Assessment, Defect, FaultTest, Outcome};
+use fencepost_scenarios::definition::design::Test;
+use fencepost_scenarios::definition::expectation::Count;
+use fencepost_scenarios::definition::storage::Storage;
+use fencepost_scenarios::failure::{self, views};
+use fencepost_scenarios::syntax::quantity::Kind;
+use fencepost_scenarios::verdict::audit::Check;
+use fencepost_scenarios::verdict::design::server_loss::ServerLoss;
 use fencepost_scenarios::verdict::{Cause, stuck_runs};
 
 use super::{exact, faults, listed, outage, table};
@@ -20,9 +23,9 @@ use crate::grouping::group;
 
 /// States a defect of the lock's own client or service, with its repair. Returns `None` if none was found.
 pub(super) fn lock_defect(assessment: &Assessment) -> Option<String> {
-    Some(match internal::lock_defect(assessment)? {
+    Some(match diagnosis::lock_defect(assessment)? {
         LockDefect::Known(defect) => format!("{} {}", defect.cause, defect.correction),
-        LockDefect::EvictedCounter => internal::cure(Cause::EvictedCounter, "token")?,
+        LockDefect::EvictedCounter => views::cure(Cause::EvictedCounter, "token")?,
         LockDefect::TrustsClocks => {
             "The lock trusts its clients' clocks, so a wrong one lets a client take over a held lock."
                 .to_owned()
@@ -30,9 +33,9 @@ pub(super) fn lock_defect(assessment: &Assessment) -> Option<String> {
         LockDefect::Found(finding, check, cause) => {
             // The repair of the widest check covers several defects, most of which this lock does not have.
             let usual = (check != Check::Exclusion).then(|| check.repair().to_owned());
-            let repair = cause.and_then(|cause| internal::cure(cause, "grant")).or(usual);
+            let repair = cause.and_then(|cause| views::cure(cause, "grant")).or(usual);
             // The checker's blame would suggest that the lock lacks an owner check.
-            let reuse = cause.filter(|cause| *cause == Cause::ReusedOwner).and_then(internal::describe);
+            let reuse = cause.filter(|cause| *cause == Cause::ReusedOwner).and_then(views::describe);
             let defect = reuse.map_or_else(|| format!(" ({}).", finding.cause), |reuse| format!(". {reuse}"));
             format!("The lock has a defect{defect}{}", appended(repair))
         }
@@ -82,7 +85,7 @@ fn stall_without_fault(assessment: &Assessment) -> String {
     }
     match (result.obstacles.keys().next(), assessment.cause_at_rest) {
         (Some(_), Some(Cause::Mistake(mistake))) => {
-            let description = internal::Failure::of_mistake(mistake).description;
+            let description = failure::Failure::of_mistake(mistake).description;
             format!("Even with no fault, the work does not finish. {description}")
         }
         (Some(obstacle), _) => format!("Even with no fault, the work does not finish: {obstacle}."),
@@ -128,7 +131,7 @@ fn lossy_storage(assessment: &Assessment) -> String {
 
 /// Names the data anomaly of a test, or the one that is typical of the workload.
 fn harm(assessment: &Assessment, test: Option<&FaultTest>) -> &'static str {
-    name_harm(internal::data_harm(assessment, test))
+    name_harm(diagnosis::data_harm(assessment, test))
 }
 
 fn name_harm(harm: DataHarm) -> &'static str {
@@ -174,7 +177,7 @@ fn failure_without_fault(assessment: &Assessment) -> String {
 fn cause_without_fault(cause: Cause) -> Option<String> {
     match cause {
         Cause::ShortTimeout(name) => Some(format!("A round trip takes longer than {name}.")),
-        _ => internal::describe(cause).map(str::to_owned),
+        _ => views::describe(cause).map(str::to_owned),
     }
 }
 
@@ -201,7 +204,7 @@ fn corruption_cause(assessment: &Assessment, test: &FaultTest, is_write_lost: bo
     if is_write_lost {
         let is_evicted = assessment.witnesses.iter().any(|witness| {
             witness.test == Some(test.test().name())
-                && internal::cause_of(assessment, &witness.counterexample) == Some(Cause::DeletedData)
+                && diagnosis::cause_of(assessment, &witness.counterexample) == Some(Cause::DeletedData)
         });
         return match is_evicted {
             true => ", because Redis evicts the data once it has been idle for long enough".to_owned(),
@@ -246,7 +249,7 @@ fn searched_corruption(assessment: &Assessment) -> String {
         None => String::new(),
     };
     // The fault alone does not suggest these causes, since it need not touch the holder or its lease.
-    let why = match found.and_then(|example| internal::cause_of(assessment, example)) {
+    let why = match found.and_then(|example| diagnosis::cause_of(assessment, example)) {
         // `cause_without_fault` has other words for this, because without a fault no node is late.
         Some(Cause::RepeatedTick { .. }) => {
             " A node that is late, or whose clock is behind, runs a finished job again."
@@ -259,7 +262,7 @@ fn searched_corruption(assessment: &Assessment) -> String {
             .map(|clause| format!(" The fence fails because {clause}."))
             .unwrap_or_default(),
     };
-    let harm = found.and_then(|example| internal::harm_of(assessment, example));
+    let harm = found.and_then(|example| diagnosis::harm_of(assessment, example));
     let harm = harm.map_or("the data is corrupted", name_harm);
     format!("A search found that {harm}{condition}.{why}")
 }

@@ -3,8 +3,8 @@
 //!
 //! The Markdown report is built here. The terminal and the HTML page take the parts that they have room for.
 
-use fencepost_scenarios::internal::labelled;
-use fencepost_scenarios::review::{self, Design, LeaseRisk, Review};
+use fencepost_scenarios::batch::review::{self, Design, LeaseRisk, Review};
+use fencepost_scenarios::syntax::fence_names::labelled;
 
 use super::{Sizing, Summary, answer, caveats, changes, findings, gate_note, proof, sizing, table, title};
 use crate::document::{Block, Row, Section};

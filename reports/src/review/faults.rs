@@ -1,12 +1,12 @@
 //! Summarises the faults of a counterexample in plain words, for a review's verdict. Its scenario file and its replay
 //! have their exact targets and times.
 
-use fencepost_scenarios::fault::Template;
-use fencepost_scenarios::fault::scene::is_client;
-use fencepost_scenarios::hunt::Counterexample;
+use fencepost_scenarios::batch::hunt::Counterexample;
+use fencepost_scenarios::definition::fault::Template;
+use fencepost_scenarios::definition::fault::scene::is_client;
+use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Share, Target};
-use fencepost_sim::internal::Action;
-use fencepost_sim::internal::system_fault::SystemKind;
+use fencepost_sim::system_fault::SystemKind;
 
 use super::listed;
 use crate::grouping::group;

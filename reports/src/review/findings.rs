@@ -1,11 +1,11 @@
 //! The evidence of a review: what broke a design, the changes that were tested, and the commands that reproduce both.
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::fault::telling::in_full;
-use fencepost_scenarios::hunt::{Finding, Nature};
-use fencepost_scenarios::internal::labelled;
-use fencepost_scenarios::review::{Assessment, Candidate, Defect, Outcome, Review};
+use fencepost_scenarios::batch::hunt::{Finding, Nature};
+use fencepost_scenarios::batch::review::{Assessment, Candidate, Defect, Outcome, Review};
+use fencepost_scenarios::definition::fault::telling::in_full;
+use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::syntax::fence_names::labelled;
 
 use super::{answer, changes, listed, table};
 use crate::document::Term;

@@ -1,7 +1,7 @@
 //! A review as JSON. `docs/schemas/review.schema.json` describes the fields, which are added, never renamed or reused.
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::review::{self, Exposure, LeaseRisk};
+use fencepost_scenarios::batch::review::{self, Exposure, LeaseRisk};
 use serde_json::{Value, json};
 
 use super::{Sizing, Summary};

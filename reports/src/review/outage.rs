@@ -3,9 +3,11 @@
 //! An *outage* is a period in which a client wants the lock and no running client holds it. An *open* one had not ended
 //! when the run did.
 
-use fencepost_scenarios::internal::{ServerLoss, Test, describe};
-use fencepost_scenarios::review::{Assessment, Condition, FaultTest, Outage, StallSource};
-use fencepost_scenarios::trial::Change;
+use fencepost_scenarios::batch::review::{Assessment, Condition, FaultTest, Outage, StallSource};
+use fencepost_scenarios::definition::design::Test;
+use fencepost_scenarios::failure::views::describe;
+use fencepost_scenarios::file::change::Change;
+use fencepost_scenarios::verdict::design::server_loss::ServerLoss;
 use fencepost_scenarios::verdict::{Cause, Keeper, Lapse, stuck_runs};
 
 use super::{changes, exact, listed, table};

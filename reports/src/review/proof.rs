@@ -1,9 +1,9 @@
 //! Words the part of a review that comes from the exhaustive search of a small, untimed model (see `docs/proof.md`):
 //! either a theorem that the data stays correct, or the shortest steps that corrupt it.
 
-use fencepost_scenarios::internal::proof::{Narration, Proof, Theorem};
-use fencepost_scenarios::review::{Assessment, Defect, Review};
-use fencepost_scenarios::storage::Storage;
+use fencepost_scenarios::batch::review::{Assessment, Defect, Review};
+use fencepost_scenarios::definition::storage::Storage;
+use fencepost_scenarios::verdict::proof::{Narration, Proof, Theorem};
 
 use super::table;
 use crate::document::{Block, Term};

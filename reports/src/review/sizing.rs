@@ -5,9 +5,9 @@
 //! figures.
 
 use fencepost_logs::pauses::Pauses;
-use fencepost_scenarios::escape;
-use fencepost_scenarios::quantity::Kind;
-use fencepost_scenarios::review::{Design, Exposure, LeaseRisk};
+use fencepost_scenarios::batch::review::{Design, Exposure, LeaseRisk};
+use fencepost_scenarios::syntax::escape;
+use fencepost_scenarios::syntax::quantity::Kind;
 
 use super::{exact, table, unbroken};
 use crate::document::Term;

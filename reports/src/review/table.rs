@@ -6,13 +6,14 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::resources::fence;
-use fencepost_scenarios::internal::proof::Proof;
-use fencepost_scenarios::internal::{Fate, ServerLoss, Test, Victim};
-use fencepost_scenarios::quantity::Kind;
-use fencepost_scenarios::review::{
+use fencepost_scenarios::batch::review::{
     Assessment, Condition, Design, FaultTest, Outage, Outcome, Review, StallSource,
 };
+use fencepost_scenarios::definition::design::Test;
+use fencepost_scenarios::syntax::quantity::Kind;
 use fencepost_scenarios::verdict::Claim;
+use fencepost_scenarios::verdict::design::server_loss::{Fate, ServerLoss, Victim};
+use fencepost_scenarios::verdict::proof::Proof;
 
 use super::{Summary, exact, unbroken};
 use crate::numbers::{long_time, with_units};

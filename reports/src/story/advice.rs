@@ -5,9 +5,9 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{RESTARTS, RETRIES};
-use fencepost_scenarios::internal::fence_label;
-use fencepost_scenarios::internal::labelled;
-use fencepost_scenarios::trial::{Baseline, Change, Goal};
+use fencepost_scenarios::file::change::Change;
+use fencepost_scenarios::syntax::fence_names::{fence_label, labelled};
+use fencepost_scenarios::verdict::trial::{Baseline, Goal};
 use fencepost_scenarios::verdict::{Case, Remedy};
 
 use super::Section;

@@ -7,17 +7,16 @@
 use fencepost_checker::finding::{Assumption, Blame, ClientBug, Party, ServiceFault};
 use fencepost_checker::history::{EndCause, Nemesis, WorkerId};
 use fencepost_checker::{Analysis, Finding};
-use fencepost_models::internal::Note;
-use fencepost_scenarios::internal::describe;
-use fencepost_scenarios::internal::disabled_node;
+use fencepost_models::recording::notes::Note;
+use fencepost_scenarios::failure::views::describe;
 use fencepost_scenarios::verdict::Cause;
+use fencepost_scenarios::verdict::stall::disabled_node;
 
-use super::Section;
 use super::focus::Focus;
 use super::narrator::Narrator;
 use super::plot::Plot;
 use super::wording::{enumeration, in_words};
-use super::{outcome, stall};
+use super::{Section, outcome, stall};
 use crate::measured::Certainty;
 
 /// The heading of the section.

@@ -156,7 +156,7 @@ impl<'a> Cast<'a> {
 
     /// Returns `true` for a run on real servers, whose deadlines and renewals are estimates.
     pub(super) fn is_measured(&self) -> bool {
-        fencepost_scenarios::measurement::is_measured(self.header)
+        fencepost_scenarios::definition::measurement::is_measured(self.header)
     }
 
     pub(super) fn header(&self) -> &'a Header {

@@ -4,8 +4,8 @@
 
 use fencepost_checker::Finding;
 use fencepost_checker::finding::FindingKind;
-use fencepost_scenarios::fault::telling::in_full;
-use fencepost_scenarios::internal::{Attribution, NeededSetting};
+use fencepost_scenarios::definition::fault::telling::in_full;
+use fencepost_scenarios::verdict::attribution::{Attribution, NeededSetting};
 use fencepost_sim::fault::Fault;
 
 use super::plot::Plot;

@@ -8,17 +8,17 @@ use std::collections::BTreeSet;
 use fencepost_checker::Finding;
 use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::{EndCause, Event, F, Hold};
-use fencepost_models::internal::{NodeRole, Note};
+use fencepost_models::catalogue::roles::NodeRole;
+use fencepost_models::recording::notes::Note;
 use fencepost_models::workload::Harm;
-use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::definition::expectation::Count;
 use fencepost_scenarios::verdict::{Case, Stall};
 
 use super::focus::Focus;
 use super::narrator::{Action, Line, Narrator};
 use super::plot::Plot;
-use super::summary;
 use super::wording::{debits, enumeration, harm, instant, span};
-use super::{Emphasis, Step, blame, stall};
+use super::{Emphasis, Step, blame, stall, summary};
 use crate::cluster::Cluster;
 use crate::numbers::counted;
 

@@ -12,7 +12,7 @@ use fencepost_checker::history::{
     DebitId, EndCause, Entry, Event, F, Header, Hold, LockId, Nemesis, NodeId, Op, OpId, Value, WorkerId,
     compact,
 };
-use fencepost_models::internal::Notes;
+use fencepost_models::recording::notes::Notes;
 use fencepost_models::workload::{Words, WorkloadInfo};
 use fencepost_scenarios::verdict::{Case, Stall};
 

@@ -11,11 +11,12 @@ use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, ResourceFault};
 use fencepost_checker::history::{CheckDepth, FenceMode, FencePromise};
 use fencepost_models::client::lock::ClientMisuse;
-use fencepost_models::internal::advice::Hazard;
+use fencepost_models::harness::advice::Hazard;
 use fencepost_models::workload::Words;
-use fencepost_scenarios::internal::{self, Failure};
-use fencepost_scenarios::storage::Storage;
-use fencepost_scenarios::trial::Change;
+use fencepost_scenarios::definition::design;
+use fencepost_scenarios::definition::storage::Storage;
+use fencepost_scenarios::failure::{Failure, views};
+use fencepost_scenarios::file::change::Change;
 use fencepost_scenarios::verdict::{Cause, Lapse, Remedy};
 
 use super::narrator::Narrator;
@@ -144,8 +145,8 @@ fn helpful_settings(plot: &Plot<'_>, remedy: &Remedy, timeouts: Option<&str>) ->
 /// Addresses a cause. `item` names the state that a server lost, if it lost any.
 fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
     let cure =
-        internal::cure(cause, item).unwrap_or_else(|| "Remove the cause that is described above.".to_owned());
-    let is_postgres = |lock| internal::server_of(lock) == Some(Storage::Postgres);
+        views::cure(cause, item).unwrap_or_else(|| "Remove the cause that is described above.".to_owned());
+    let is_postgres = |lock| design::server_of(lock) == Some(Storage::Postgres);
     match cause {
         Cause::Mistake(mistake) => format!("{} {cure}", Failure::of_mistake(mistake).description),
         Cause::Misuse(ClientMisuse::OnlyListens) if plot.reports_suspension() => {

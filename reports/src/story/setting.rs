@@ -7,7 +7,7 @@ use fencepost_checker::history::{CheckDepth, Event, FencePromise, Header, Nemesi
 use fencepost_models::client::lock::ClientMisuse;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::Words;
-use fencepost_scenarios::fault::telling::in_full;
+use fencepost_scenarios::definition::fault::telling::in_full;
 
 use super::Section;
 use super::plot::Plot;

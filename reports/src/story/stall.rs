@@ -7,7 +7,7 @@
 use fencepost_checker::history::{CeaseReason, EndCause, Nemesis};
 use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_scenarios::Recovery;
-use fencepost_scenarios::internal::Failure;
+use fencepost_scenarios::failure::Failure;
 use fencepost_scenarios::verdict::{Blocker, Cause, Keeper, Lapse, Stall};
 
 use super::plot::Plot;

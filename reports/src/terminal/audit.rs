@@ -1,7 +1,7 @@
 //! The terminal output of `fencepost audit` for a lock library. The content of its report card is in `audit`.
 
-use fencepost_scenarios::audit::Audit;
-use fencepost_scenarios::internal::shorten;
+use fencepost_scenarios::syntax::escape::shorten;
+use fencepost_scenarios::verdict::audit::Audit;
 
 use crate::audit::{Card, Cautions, ERRORS_TITLE};
 use crate::document::Block;

@@ -5,14 +5,14 @@
 
 mod counterexample;
 mod native;
-pub(crate) mod recorded;
+pub mod recorded;
 
 use fencepost_checker::Analysis;
 use fencepost_linear::judge::{Judgement, Verdict};
 use fencepost_logs::Labels;
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::internal::exit_of_history;
-use fencepost_scenarios::quantity::written_duration;
+use fencepost_scenarios::syntax::quantity::written_duration;
+use fencepost_scenarios::verdict::run::exit_of_history;
 
 use crate::document::Block;
 use crate::numbers::{counted, grouped};

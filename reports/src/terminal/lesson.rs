@@ -1,8 +1,8 @@
 //! Renders a lesson as a sequence of screens: question, first run, answer, change and second run.
 
 use fencepost_scenarios::Example;
-use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::internal::fence_label;
+use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::syntax::fence_names::fence_label;
 
 use super::lanes::{LEGEND, picture};
 use super::paint::Paint;

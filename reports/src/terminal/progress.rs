@@ -3,7 +3,7 @@
 
 use fencepost_models::workload::Pace;
 use fencepost_scenarios::RowResult;
-use fencepost_scenarios::expectation::Count;
+use fencepost_scenarios::definition::expectation::Count;
 use fencepost_scenarios::verdict::unfinished_runs;
 
 use crate::document::Block;

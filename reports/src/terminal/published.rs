@@ -1,8 +1,8 @@
 //! Compares the published result of an experiment with the simulated one.
 
-use fencepost_scenarios::expectation::Count;
-use fencepost_scenarios::internal::fence_label;
-use fencepost_scenarios::parameters::Origin;
+use fencepost_scenarios::definition::expectation::Count;
+use fencepost_scenarios::definition::parameters::Origin;
+use fencepost_scenarios::syntax::fence_names::fence_label;
 use fencepost_scenarios::{Results, RowResult, Scenario};
 
 use crate::document::{Block, Row};

@@ -3,7 +3,7 @@
 //! One design gets its verdict, its table of tests and its caveats. With several designs, or with `--pauses`, a ranking
 //! or a table of leases takes the place of those details. `--verbose` shows everything.
 
-use fencepost_scenarios::review::{self, Review};
+use fencepost_scenarios::batch::review::{self, Review};
 
 use crate::document::{Block, Row, Section};
 use crate::render::terminal::render;

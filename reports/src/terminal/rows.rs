@@ -3,8 +3,8 @@
 
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::RowResult;
-use fencepost_scenarios::expectation::Count;
-use fencepost_scenarios::internal::fence_label;
+use fencepost_scenarios::definition::expectation::Count;
+use fencepost_scenarios::syntax::fence_names::fence_label;
 use fencepost_scenarios::verdict::{Basis, Verdicts};
 
 use crate::claim::label;

@@ -1,6 +1,6 @@
 //! The output of `--print-config`: effective settings and their sources.
 
-use fencepost_scenarios::settings::{Section, Setting};
+use fencepost_scenarios::file::settings::{Section, Setting};
 
 use crate::numbers::wrapped;
 use crate::terminal::paint::Paint;

@@ -1,12 +1,13 @@
 //! The output of `fencepost suite`: a status line for each scenario or design file with its problems beneath, and the
 //! totals.
 
-use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::internal::fence_label;
-use fencepost_scenarios::judge::Failure;
-use fencepost_scenarios::selection::{RowFilter, Selection};
-use fencepost_scenarios::suite::{DesignOutcome, Merged, Outcome, Report, Status, Verdict, Whole};
-use fencepost_scenarios::{Example, Row, escape};
+use fencepost_scenarios::batch::suite::{DesignOutcome, Merged, Outcome, Report, Status, Verdict, Whole};
+use fencepost_scenarios::definition::selection::{RowFilter, Selection};
+use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::syntax::escape;
+use fencepost_scenarios::syntax::fence_names::fence_label;
+use fencepost_scenarios::verdict::judge::Failure;
+use fencepost_scenarios::{Example, Row};
 
 use crate::document::Block;
 use crate::injected::left_out;

@@ -2,7 +2,7 @@
 //! `--all` and [`summary`] for `--verbose`. The default screen, which tells the story of one run, is in `brief`.
 
 mod grid;
-mod judged;
+pub(crate) mod judged;
 mod overview;
 mod prediction;
 mod setting;
@@ -11,8 +11,8 @@ mod verdicts;
 use std::time::Duration;
 
 use fencepost_models::workload::WorkloadInfo;
-use fencepost_scenarios::command_line::{self, Program};
-use fencepost_scenarios::expectation::Measure;
+use fencepost_scenarios::definition::expectation::Measure;
+use fencepost_scenarios::output::command_line::{self, Program};
 use fencepost_scenarios::verdict::Verdicts;
 use fencepost_scenarios::{Example, Results, RowResult, Scenario};
 

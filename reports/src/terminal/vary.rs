@@ -7,11 +7,11 @@ mod answers;
 mod diagram;
 mod records;
 
-use fencepost_scenarios::expectation::{Count, Measure};
-use fencepost_scenarios::internal::fence_label;
-use fencepost_scenarios::judge::Failure;
-use fencepost_scenarios::sweep::Sweep;
-use fencepost_scenarios::vary::Vary;
+use fencepost_scenarios::definition::expectation::{Count, Measure};
+use fencepost_scenarios::file::sweep::Sweep;
+use fencepost_scenarios::file::vary::Vary;
+use fencepost_scenarios::syntax::fence_names::fence_label;
+use fencepost_scenarios::verdict::judge::Failure;
 use fencepost_scenarios::verdict::{Basis, Verdicts, stuck_runs};
 use fencepost_scenarios::{Results, RowResult, Scenario};
 

@@ -4,9 +4,11 @@ use fencepost_checker::history::{CheckDepth, FenceMode};
 use fencepost_models::catalogue;
 use fencepost_models::harness::run::run;
 use fencepost_reports::story::{Flag, Story};
-use fencepost_scenarios::runner::{judge, run_seed};
-use fencepost_scenarios::trial::{Baseline, Change, Goal, Outcome};
-use fencepost_scenarios::{Row, Scenario, builtin};
+use fencepost_scenarios::execution::runner::{judge, run_seed};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::file::change::Change;
+use fencepost_scenarios::verdict::trial::{Baseline, Goal, Outcome};
+use fencepost_scenarios::{Row, Scenario};
 
 pub fn tested(scenario: &Scenario, row: Row, seed: u64) -> Story {
     let config = scenario.run_config(row, seed);

@@ -2,21 +2,18 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_reports::terminal::summary::{self, View};
-use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::runner::{Options, run_scenario, run_seed};
-use fencepost_scenarios::selection::Selection;
-use fencepost_scenarios::{Results, Row, RowResult, Scenario, Verdict, builtin};
+use fencepost_scenarios::definition::selection::Selection;
+use fencepost_scenarios::execution::runner::{Options, run_scenario};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::{Results, Scenario, Verdict};
 
-use crate::summary::{NOTHING, gc_pause, in_one_line, printed};
+use crate::summary::{NOTHING, gc_pause, in_one_line, printed, row_result};
 
 /// Runs one lock with the given fences.
 fn of_lock(scenario: &Scenario, lock: &str, fences: &[FenceMode], seeds: u64) -> Results {
     let rows = scenario.rows().into_iter().filter(|row| row.lock.name == lock && fences.contains(&row.fence));
-    let run = |row: Row, seed| run_seed(&scenario.run_config(row, seed)).unwrap();
-    let result = |row: Row| {
-        let runs: Vec<_> = (0..seeds).map(|seed| run(row, seed)).collect();
-        RowResult::of(row, &scenario.faults, &runs)
-    };
+    let result = |row| row_result(scenario, row, seeds, |_| {});
     Results { rows: rows.map(result).collect(), first_seed: 0, interrupted: false }
 }
 

@@ -8,12 +8,11 @@ use fencepost_reports::audit::{json, markdown};
 use fencepost_reports::junit::audit::junit;
 use fencepost_reports::page::audit::page;
 use fencepost_reports::terminal::audit::{text, verbose};
-use fencepost_scenarios::audit::{Audit, Check, Status};
-use fencepost_scenarios::internal::is_election_check;
+use fencepost_scenarios::verdict::audit::checks::is_election_check;
+use fencepost_scenarios::verdict::audit::{Audit, Check, Status};
 use insta::assert_snapshot;
-use serde_json::Value;
-
 use samples::{broken, clean, set, step};
+use serde_json::Value;
 
 fn formats(audit: &Audit) -> [String; 6] {
     let (terminal, long) = (text(audit, 80, false), verbose(audit, 80, false));

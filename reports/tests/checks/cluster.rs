@@ -9,8 +9,10 @@ use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run_compact};
 use fencepost_reports::cluster::record;
 use fencepost_reports::story::Story;
-use fencepost_scenarios::trial::Baseline;
-use fencepost_scenarios::{Row, builtin, runner};
+use fencepost_scenarios::Row;
+use fencepost_scenarios::execution::runner;
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::verdict::trial::Baseline;
 use serde_json::Value;
 
 fn config(scenario: &str, lock: &str, set: &[&str]) -> RunConfig {

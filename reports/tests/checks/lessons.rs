@@ -3,7 +3,7 @@
 use fencepost_reports::lesson::{COURSE, Lesson, Take, find};
 use fencepost_reports::story::Step;
 use fencepost_reports::terminal::lesson::{View, screens};
-use fencepost_scenarios::command_line::Program;
+use fencepost_scenarios::output::command_line::Program;
 
 #[test]
 fn each_lesson_fits_on_a_few_small_screens() {

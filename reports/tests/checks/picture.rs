@@ -3,7 +3,7 @@
 use fencepost_checker::analyse;
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_reports::page::picture;
-use fencepost_scenarios::builtin;
+use fencepost_scenarios::file::builtin;
 
 /// With this seed, the destructive write is the last event of the run.
 #[test]

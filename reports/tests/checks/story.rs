@@ -9,7 +9,8 @@ use fencepost_models::catalogue;
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_reports::story::{Emphasis, Story};
 use fencepost_reports::terminal::story::text as printed;
-use fencepost_scenarios::{Row, Scenario, builtin};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::{Row, Scenario};
 
 /// Runs a case of the form `gc-pause redis off ledger 0 pause=6.3s`.
 fn output(case: &str) -> RunOutput {

@@ -4,7 +4,8 @@ use fencepost_checker::analyse;
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_reports::story::Story;
 use fencepost_reports::terminal::story::text;
-use fencepost_scenarios::{Scenario, builtin};
+use fencepost_scenarios::Scenario;
+use fencepost_scenarios::file::builtin;
 
 use crate::advice::{small, tested};
 

@@ -19,7 +19,7 @@ use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_reports::story::Story;
 use fencepost_reports::terminal::story::text as printed;
-use fencepost_scenarios::builtin;
+use fencepost_scenarios::file::builtin;
 use proptest::prelude::*;
 
 fn header() -> Header {

@@ -3,20 +3,32 @@
 use fencepost_checker::finding::{Blame, FindingKind};
 use fencepost_reports::terminal::published::published;
 use fencepost_reports::terminal::summary::{self, Judgement, View};
-use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::judge::{self, Requirement};
-use fencepost_scenarios::runner::run_seed;
-use fencepost_scenarios::{Exit, Results, Row, RowResult, Scenario, SeedResult, Share, builtin};
+use fencepost_scenarios::execution::runner::{run_and_cross_check, run_seed};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::verdict::judge;
+use fencepost_scenarios::verdict::requirement::Requirement;
+use fencepost_scenarios::{Exit, Results, Row, RowResult, Scenario, SeedResult, Share};
 
 /// Runs the scenario's first row, applying `change` to each result.
-fn results(scenario: &Scenario, seeds: u64, change: impl Fn(&mut SeedResult)) -> Results {
-    let row: Row = scenario.rows()[0];
-    let runs = (0..seeds).map(|seed| {
-        let mut run = run_seed(&scenario.run_config(row, seed)).unwrap();
+pub(crate) fn row_result(
+    scenario: &Scenario,
+    row: Row,
+    seeds: u64,
+    change: impl Fn(&mut SeedResult),
+) -> RowResult {
+    let mut sum = RowResult::empty(scenario, row);
+    for seed in 0..seeds {
+        let (liveness, mut run, linearizability) =
+            run_and_cross_check(&scenario.run_config(row, seed), None).unwrap().unwrap();
         change(&mut run);
-        run
-    });
-    let rows = vec![RowResult::of(row, &scenario.faults, &runs.collect::<Vec<_>>())];
+        sum.add(&run, linearizability, &liveness);
+    }
+    sum
+}
+
+fn results(scenario: &Scenario, seeds: u64, change: impl Fn(&mut SeedResult)) -> Results {
+    let rows = vec![row_result(scenario, scenario.rows()[0], seeds, change)];
     Results { rows, first_seed: 0, interrupted: false }
 }
 
@@ -265,9 +277,10 @@ fn a_variant_without_the_fault_is_judged() {
     let scenario = builtin::find("etcd-jepsen-343").unwrap().scenario().unwrap();
     let (_, calm) =
         scenario.variations().unwrap().into_iter().find(|(label, _)| label == "pause=0s").unwrap();
-    let selection = fencepost_scenarios::selection::Selection::all(&calm).at_most(1);
+    let selection = fencepost_scenarios::definition::selection::Selection::all(&calm).at_most(1);
     let results =
-        fencepost_scenarios::runner::run_scenario(&calm, &selection, &Default::default(), &|| {}).unwrap();
+        fencepost_scenarios::execution::runner::run_scenario(&calm, &selection, &Default::default(), &|| {})
+            .unwrap();
     assert!(!results.rows.is_empty() && !results.rows.iter().any(RowResult::is_inconclusive));
 }
 

@@ -17,7 +17,7 @@ use std::mem::discriminant;
 use fencepost_checker::history::{CheckDepth, FenceMode};
 use fencepost_models::catalogue::behaviour::{DEADLINE_CHECK, MISTAKE, RENEW, has_lease};
 use fencepost_models::client::lock::DataPlacement;
-use fencepost_models::internal::advice::Hazard;
+use fencepost_models::harness::advice::Hazard;
 
 use crate::advice::safeguards::separate_data;
 use crate::definition::design::{Design, Test};

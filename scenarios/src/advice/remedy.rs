@@ -22,11 +22,12 @@ mod stall;
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, FindingKind};
 use fencepost_checker::history::{FenceMode, TokenOrigin};
-use fencepost_models::catalogue;
+use fencepost_models::catalogue::{self, advice};
 use fencepost_models::client::profile::Lifetime;
-use fencepost_models::internal::advice::{self, Hazard};
-use fencepost_models::internal::{FLUSH, Note};
+use fencepost_models::harness::advice::Hazard;
+use fencepost_models::recording::notes::Note;
 use fencepost_models::resources::fence;
+use fencepost_models::systems::redis::flush::FLUSH;
 use fencepost_models::workload::Harm;
 
 use crate::advice::safeguards::no_mistake;
@@ -41,7 +42,6 @@ pub use cause::Cause;
 
 /// The cause of a failure, and the changes that address it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Remedy {
     /// The diagnosis.
     pub cause: Cause,
@@ -139,13 +139,11 @@ impl Remedy {
     }
 
     /// Returns `true` if the seed was run again with renewals, and still failed.
-    #[doc(hidden)]
     pub fn is_renewal_futile(&self) -> bool {
         self.futile.contains(&Change::Set("renew", "on".to_owned()))
     }
 
     /// Returns the settings at whose default a diagnosed failure stops.
-    #[doc(hidden)]
     pub fn needed_settings(&self) -> &[NeededSetting] {
         &self.settings
     }

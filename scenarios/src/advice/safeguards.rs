@@ -5,8 +5,8 @@
 
 use fencepost_models::catalogue::behaviour::MISTAKE;
 use fencepost_models::client::lock::LockInfo;
-use fencepost_models::internal::DATA;
-use fencepost_models::internal::advice::Hazard;
+use fencepost_models::harness::advice::Hazard;
+use fencepost_models::harness::behaviour::DATA;
 
 use crate::definition::design::Design;
 use crate::file::change::Change;

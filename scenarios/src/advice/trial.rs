@@ -52,7 +52,7 @@ mod tests {
 
     #[test]
     fn trading_an_outage_for_a_double_holder_is_no_fix() {
-        let scenario = crate::builtin::load("failover").unwrap();
+        let scenario = crate::file::builtin::load("failover").unwrap();
         let row =
             Row { lock: fencepost_models::catalogue::lock("redis-cluster").unwrap(), ..scenario.rows()[0] };
         let config = scenario.run_config(row, 0);

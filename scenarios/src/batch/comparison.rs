@@ -6,8 +6,9 @@
 
 use fencepost_checker::analysis::Line as Guarantee;
 use fencepost_checker::history::FenceMode;
+use fencepost_models::catalogue::advice;
+use fencepost_models::catalogue::facts::ServerFaults;
 use fencepost_models::client::lock::LockInfo;
-use fencepost_models::internal::{ServerFaults, advice};
 
 use crate::definition::design::{Design, Test, refusal};
 use crate::definition::fault::PAUSE;

@@ -5,27 +5,12 @@
 //!
 //! Trial `i` of a hunt depends only on the hunt's settings and on `i`. Threads, shards and interruptions therefore
 //! cannot change a result.
-//!
-//! ```
-//! use fencepost_scenarios::hunt::{self, Budget, Hunt, Request};
-//! use fencepost_scenarios::runner::Options;
-//! use fencepost_scenarios::shard::Shard;
-//!
-//! let mut request = Request::new("redis");
-//! request.faults = vec!["pause".to_owned()];
-//! let hunt = Hunt::new(&hunt::defaults(), &request)?;
-//! let mut report = hunt.start(Budget::Trials(200), Shard::WHOLE);
-//! hunt.run(&mut report, &Options::default(), &mut |_| {})?;
-//! assert_eq!(report.findings[0].anomaly, "lost debit");
-//! assert_eq!(report.findings[0].counterexample.faults.len(), 1);
-//! # Ok::<(), hunt::HuntError>(())
-//! ```
 
 mod control;
 mod counterexample;
 mod effect;
 mod follow;
-mod merge;
+pub mod merge;
 pub(super) mod messages;
 mod model;
 mod naming;
@@ -74,7 +59,6 @@ const TURN: u64 = 32;
 
 /// The subject and fault model of a hunt.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Request {
     /// The name of a lock or library, or `None` for the scenario's only lock.
     pub lock: Option<String>,
@@ -124,7 +108,6 @@ impl Default for Request {
 
 /// An error from preparing, resuming or merging hunts.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum HuntError {
     /// The lock, fence or workload is invalid.
     #[error(transparent)]

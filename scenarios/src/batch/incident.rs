@@ -5,7 +5,7 @@
 //! with its timing. A form can have a *control*, which lacks the cause: if that shows the symptom too, the cause is
 //! masked.
 
-pub(crate) mod shortlist;
+pub mod shortlist;
 
 use std::cmp::Reverse;
 

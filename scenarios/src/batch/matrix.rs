@@ -13,10 +13,10 @@ mod search;
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue;
+use fencepost_models::catalogue::targets::REPLICA;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::consensus::LEADER;
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::internal::targets::REPLICA;
 use fencepost_sim::fault::FaultKind;
 use thiserror::Error;
 

@@ -6,8 +6,8 @@ mod aimed;
 mod assessment;
 mod counterexample;
 mod defaults;
-pub(crate) mod design;
-pub(crate) mod diagnosis;
+pub mod design;
+pub mod diagnosis;
 mod document;
 pub(crate) mod events;
 mod failover;
@@ -47,7 +47,6 @@ pub use sizing::{Exposure, LeaseRisk, leases_for};
 
 /// The test results of a design and of the changes to it.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Review {
     /// The design as it was given.
     pub original: Assessment,
@@ -67,7 +66,6 @@ pub struct Review {
 
 /// An error that ends a review.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum ReviewError {
     /// The design is invalid. The message says why.
     #[error("{0}")]
@@ -101,7 +99,6 @@ impl From<ExperimentError> for ReviewError {
 }
 
 /// The point at which a review stops. The searches for changes take most of its time, and few tests need them all.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
     /// After the verdict on the design as it was given.
@@ -129,7 +126,6 @@ impl Review {
 
     /// Reviews a design like [`Review::run`], but an interruption after the scripted tests keeps what is known, if that
     /// includes a defect.
-    #[doc(hidden)]
     pub fn until_stopped(
         design: &Design,
         advisor: Advisor,
@@ -148,7 +144,6 @@ impl Review {
     }
 
     /// Reviews a design like [`Review::run`], but only up to `stage`.
-    #[doc(hidden)]
     pub fn up_to(
         stage: Stage,
         design: &Design,
@@ -161,7 +156,6 @@ impl Review {
     }
 
     /// Runs only the first stage of a review: the scripted tests. A clean result is not yet a pass.
-    #[doc(hidden)]
     pub fn scripted(design: &Design, options: &Options) -> Result<Review, ReviewError> {
         let original = Assessment::of_headlines(design, true, options)?;
         let (rejected, alternatives, events, decisive_timers) = Default::default();
@@ -214,19 +208,16 @@ impl Review {
     }
 
     /// Returns `true` if a review was stopped during its searches.
-    #[doc(hidden)]
     pub fn is_interrupted(&self) -> bool {
         self.is_interrupted
     }
 
     /// Returns the defaults on which the original design's outages depend, as `key=value`.
-    #[doc(hidden)]
     pub fn decisive_timers(&self) -> &[String] {
         &self.decisive_timers
     }
 
     /// Returns the effects of everyday events on a review's design, with its fix if it has one.
-    #[doc(hidden)]
     pub fn events(&self) -> Events {
         self.events
     }

@@ -17,7 +17,6 @@ pub struct Shard {
 
 /// An invalid shard or set of shards.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum ShardError {
     /// The text is not `K/N`.
     #[error("expected K/N with K from 1 to N, such as 2/8")]

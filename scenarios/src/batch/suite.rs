@@ -2,7 +2,7 @@
 
 mod designs;
 mod document;
-mod merge;
+pub mod merge;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -249,7 +249,6 @@ impl Verdict {
     }
 
     /// Returns `true` if the runs have missed an expectation, although they were too few to meet the others.
-    #[doc(hidden)]
     pub fn has_missed_limit(&self) -> bool {
         self.not_judged.is_some() && !self.failures.is_empty()
     }

@@ -3,11 +3,11 @@
 use fencepost_checker::history::RetryPolicy;
 use fencepost_models::base::policy::OwnerScope;
 use fencepost_models::catalogue::behaviour::{Mistake, RENEW_EVERY, has_lease};
-use fencepost_models::catalogue::{self, is_addressable};
+use fencepost_models::catalogue::{self, advice, is_addressable};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::client::profile::{Lifetime, Profile};
-use fencepost_models::internal::DATA;
-use fencepost_models::internal::advice::{self, Hazard};
+use fencepost_models::harness::advice::Hazard;
+use fencepost_models::harness::behaviour::DATA;
 use fencepost_models::workload::Pace;
 
 use crate::definition::parameters::{Origin, Parameter, Parameters};
@@ -102,7 +102,6 @@ impl Design {
     }
 
     /// Returns `true` if the runs put the data on the lock's servers, although the lock does not need it there.
-    #[doc(hidden)]
     pub fn shares_servers(&self) -> bool {
         self.may_share_servers() && self.row.lock.profile().can_hold_data
     }
@@ -113,7 +112,6 @@ impl Design {
     }
 
     /// Returns `true` if the lock's servers hold the data, or may do so.
-    #[doc(hidden)]
     pub fn holds_data(&self) -> bool {
         self.may_share_servers() || self.row.lock.data != DataPlacement::Elsewhere
     }
@@ -172,7 +170,6 @@ impl Design {
 
     /// Returns `true` if clients mark the lock with an owner value that two of them could share. Some libraries
     /// generate one for each grant or session.
-    #[doc(hidden)]
     pub fn can_share_identity(&self) -> bool {
         let (lock, owner) = (self.row.lock, self.scenario.run_config(self.row, 0).request_policy().owner);
         let is_generated = matches!(owner, OwnerScope::Grant | OwnerScope::Session | OwnerScope::Call);
@@ -222,20 +219,17 @@ impl Design {
     }
 
     /// Returns `true` if the client checks whether a write was applied before it computes that again.
-    #[doc(hidden)]
     pub fn rereads_before_retry(&self) -> bool {
         self.scenario.run_config(self.row, 0).retry_writes == RetryPolicy::Recompute
             && self.row.workload.pace != Pace::AtEachTick
     }
 
     /// Returns `true` if the runs do not depend on one of the servers' settings, given the others.
-    #[doc(hidden)]
     pub fn ignores(&self, name: &str) -> bool {
         self.scenario.why_ignored(self.row.lock, name).is_some()
     }
 
     /// Returns `true` if the design's client works on, whatever happens to its lease.
-    #[doc(hidden)]
     pub fn lacks_check(&self) -> bool {
         super::client::lacks_check(&self.scenario.run_config(self.row, 0))
     }

@@ -179,7 +179,6 @@ impl Count {
 
 names! {
     /// A measure of a row's availability. All are liveness properties.
-    #[non_exhaustive]
     Measure {
         OutageP50Ms "outage_p50_ms" "median over the runs of the longest time in which no client could get the lock, in milliseconds",
         OutageMaxMs "outage_max_ms" "longest time in any run in which no client could get the lock, in milliseconds",

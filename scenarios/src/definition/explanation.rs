@@ -2,7 +2,6 @@
 
 /// One `[[explain]]` table. It is the claim of the scenario's author, not a result.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Explanation {
     /// `true` if the design withstands the fault, `false` if the parameters merely miss its weak spot.
     pub withstands: bool,
@@ -14,7 +13,6 @@ pub struct Explanation {
 
 /// An experiment in which a lock fails.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Counterexample {
     /// The scenario to run, or `None` for the one being explained.
     pub scenario: Option<String>,

@@ -13,7 +13,6 @@ use crate::definition::scenario::{Row, Scenario, fence_name};
 
 /// The conditions and histories of real runs.
 #[derive(Debug, Default, Serialize)]
-#[non_exhaustive]
 pub struct Measurement {
     /// The server and its version, or `None` if the adapter brought its own service.
     pub server: Option<String>,
@@ -39,7 +38,6 @@ pub struct Measurement {
     pub arguments: Vec<String>,
     /// Shell text that is printed instead of the arguments, with a variable in place of each secret.
     #[serde(skip)]
-    #[doc(hidden)]
     pub redacted_arguments: Option<String>,
     /// The directory in which the runs are saved, if any.
     #[serde(skip)]
@@ -55,7 +53,6 @@ impl RefUnwindSafe for Measurement {}
 
 /// The responses of an adapter that reported one kind of error.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct AdapterError {
     /// The request: `acquire`, `check` or `release`.
     pub op: &'static str,
@@ -89,7 +86,6 @@ pub fn is_measured(header: &Header) -> bool {
 
 /// The measured and the simulated rate of one anomaly in one row.
 #[derive(Clone, Copy, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Comparison {
     /// The name of the row's workload.
     pub workload: &'static str,
@@ -113,7 +109,6 @@ impl Comparison {
 
 /// A share of runs.
 #[derive(Clone, Copy, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Rate {
     /// The number of runs with the anomaly.
     pub hits: u64,

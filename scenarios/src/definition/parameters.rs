@@ -1,6 +1,6 @@
 //! The parameters of a scenario: the values in its file, completed with defaults.
 
-mod known;
+pub mod known;
 
 use fencepost_models::catalogue::{Library, behaviour};
 use fencepost_models::client::lock::LockInfo;

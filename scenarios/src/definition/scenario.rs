@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{self, base_lock, behaviour, standard_lock};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_models::internal::DATA;
+use fencepost_models::harness::behaviour::DATA;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::WorkloadInfo;
 
@@ -193,7 +193,6 @@ impl Scenario {
     }
 
     /// Returns the file's choice of the run to narrate, and of the column to add to the table.
-    #[doc(hidden)]
     pub fn focus(&self) -> Focus {
         self.focus
     }

@@ -17,8 +17,6 @@ use crate::syntax::lock_names;
 use crate::syntax::nearest::{after_colon, did_you_mean};
 use crate::syntax::unknown_lock::Advice;
 
-pub use crate::compat::selection::*;
-
 /// The row and seed filters from the command line. An empty list means the scenario's own.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RowFilter {
@@ -144,7 +142,6 @@ impl Selection {
     ///
     /// # Errors
     /// [`SelectionError::NoFault`].
-    #[doc(hidden)]
     pub fn check_faults(&self, scenario: &Scenario) -> Result<(), SelectionError> {
         self.rows.iter().try_for_each(|(row, _)| match scenario.escaped_fault(*row) {
             Some(why) => {

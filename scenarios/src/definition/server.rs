@@ -2,7 +2,7 @@
 
 use fencepost_models::client::lock::LockInfo;
 
-/// The typed form of [`Audit::server_kind`](crate::audit::Audit::server_kind).
+/// The typed form of [`Audit::server_kind`](crate::verdict::audit::Audit::server_kind).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AuditServer {
     /// One Redis server.

@@ -8,7 +8,6 @@ use crate::syntax::nearest::{after_colon, did_you_mean};
 
 /// The system that holds the data which a lock protects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Storage {
     /// PostgreSQL.
     Postgres,

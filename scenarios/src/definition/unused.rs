@@ -3,8 +3,9 @@
 //! A setting without effect gets a note and is not an error, because released versions accepted it.
 
 use fencepost_models::base::setting::{Setting, SettingKind};
+use fencepost_models::catalogue::advice;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_models::internal::{Note, advice};
+use fencepost_models::recording::notes::Note;
 use fencepost_models::workload::Pace;
 use fencepost_sim::fault::FaultKind;
 
@@ -70,7 +71,6 @@ impl Scenario {
     }
 
     /// States each server setting that changes none of `locks`.
-    #[doc(hidden)]
     pub fn unused_settings(&self, locks: &[&'static LockInfo]) -> Vec<String> {
         let describe = |name: &String| {
             let reason = self.why_none_uses(name, locks)?;
@@ -99,7 +99,6 @@ impl Scenario {
     }
 
     /// States each general parameter that none of `rows` uses, and each fault that a sweep has reduced to nothing.
-    #[doc(hidden)]
     pub fn unused_in(&self, rows: impl IntoIterator<Item = Row>) -> Vec<String> {
         let rows: Vec<Row> = rows.into_iter().collect();
         let given = self.given();
@@ -138,7 +137,6 @@ impl Scenario {
     }
 
     /// Returns the event that a setting schedules for a lock.
-    #[doc(hidden)]
     pub fn scheduled_event(&self, lock: &'static LockInfo) -> Option<ScheduledEvent> {
         advice::of(lock).find_map(|advice| {
             let ((description, note), setting) = (advice.event?, advice.setting.name);

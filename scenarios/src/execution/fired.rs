@@ -2,9 +2,9 @@
 //! count as fired. A row whose faults never fire is inconclusive, where it would otherwise pass without a test.
 
 use fencepost_checker::history::{Entry, Event, F};
+use fencepost_models::catalogue::targets::{GRANT, RELEASE};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
-use fencepost_models::internal::targets::{GRANT, RELEASE};
 use fencepost_sim::fault::{Fault, FaultKind, Trigger};
 
 use super::nodes;

@@ -27,7 +27,6 @@ use stall::{is_idle, is_long_outage};
 
 /// The state of a run after its faults healed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Recovery {
     /// Work resumed, or never stopped.
     Recovered,
@@ -61,7 +60,6 @@ impl Recovery {
 
 /// The availability and recovery of one run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Liveness {
     /// The outages and lost locks.
     pub availability: Availability,
@@ -79,7 +77,7 @@ pub struct Liveness {
 }
 
 impl Liveness {
-    /// Judges a run, given the analysis from [`judge`](crate::runner::judge).
+    /// Judges a run, given the analysis from [`judge`](crate::execution::runner::judge).
     pub fn of(config: &RunConfig, output: &RunOutput, analysis: &Analysis) -> Self {
         let has_work = jobs_outstanding(config, analysis) > 0 || analysis.waiting_at_end > 0;
         // A client that waits in a quiescent world would still be waiting at the limit.

@@ -4,8 +4,8 @@
 //! nothing.
 
 use fencepost_checker::history::{Header, Nemesis, NodeId};
+use fencepost_models::catalogue::roles::NodeRole;
 use fencepost_models::client::lock::DataPlacement;
-use fencepost_models::internal::NodeRole;
 use fencepost_models::workload::WorkloadInfo;
 
 /// Returns `true` if a node is part of the lock service.

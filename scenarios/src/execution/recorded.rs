@@ -30,7 +30,7 @@ impl RowResult {
             // The only known grants are those that a client received.
             result.analysis.counts.grants = result.analysis.acquire_ns.len() as u64;
             let liveness = Liveness::of(&config, output, &result.analysis);
-            sum.add(&result, linearizability::check(&output.header, &output.entries), Some(&liveness));
+            sum.add(&result, linearizability::check(&output.header, &output.entries), &liveness);
         }
         Ok(sum)
     }

@@ -16,7 +16,7 @@ use fencepost_checker::analysis::{Contract, Promise};
 use fencepost_checker::finding::{Assumption, Assumptions, Blame, Finding, Party as Blamed};
 use fencepost_checker::linearizability::Linearizability;
 use fencepost_checker::{Analysis, Digest};
-use fencepost_models::internal::run_for_notes;
+use fencepost_models::harness::run::run_for_notes;
 use hdrhistogram::Histogram;
 
 use crate::definition::expectation::{Count, Party};
@@ -148,22 +148,13 @@ pub(crate) struct Undersized {
 }
 
 impl RowResult {
-    /// Sums runs given in seed order. A [`SeedResult`] has no history, so linearizability and availability are unknown,
-    /// and liveness is estimated from its counts.
-    pub fn of(row: Row, faults: &[Template], runs: &[SeedResult]) -> Self {
-        let mut result = RowResult::new(row, faults);
-        for run in runs {
-            result.add(run, Linearizability::default(), None);
-        }
-        result
-    }
-
     /// Creates the result of a scenario's row before its first run.
-    pub(crate) fn empty(scenario: &Scenario, row: Row) -> Self {
+    pub fn empty(scenario: &Scenario, row: Row) -> Self {
         // A fault that cannot fire is excused only if the file means it for another row.
         let is_impossible =
             |fault: &Template| can_strike(fault, row).is_err() && !is_for_another_row(fault, row, scenario);
         let tests_nothing = |fault| is_empty(fault) && can_strike(fault, row).is_ok();
+        let strikes = |fault: &Template| Strikes { applies: can_strike(fault, row).is_ok(), runs: 0 };
         RowResult {
             empty_fault: scenario.faults_of(row.lock).iter().position(tests_nothing),
             impossible_fault: scenario.faults_of(row.lock).iter().position(is_impossible),
@@ -173,19 +164,8 @@ impl RowResult {
             needs_fault: (scenario.has_faults() || scenario.missing_premise(row.lock).is_some())
                 && !scenario.is_control(row.lock)
                 && !scenario.is_baseline,
-            ..RowResult::new(row, scenario.faults_of(row.lock))
-        }
-    }
-
-    fn new(row: Row, faults: &[Template]) -> Self {
-        let strikes = |fault: &Template| Strikes { applies: can_strike(fault, row).is_ok(), runs: 0 };
-        RowResult {
             row,
-            faults: faults.iter().map(strikes).collect(),
-            needs_fault: !faults.is_empty(),
-            impossible_fault: None,
-            empty_fault: None,
-            pending_event: None,
+            faults: scenario.faults_of(row.lock).iter().map(strikes).collect(),
             linearizability: LinearizabilityTally::default(),
             seeds: 0,
             violating_seeds: 0,
@@ -203,9 +183,7 @@ impl RowResult {
             breaches: [0; Promise::ALL.len()],
             liveness_failures: 0,
             unfinished_runs: 0,
-            expected: Accepted::Nothing,
             required: Accepted::Nothing,
-            has_bounds: false,
             has_expired_lease: false,
             undersized: None,
             availability: AvailabilityTally::default(),
@@ -231,12 +209,7 @@ impl RowResult {
     }
 
     /// Adds a run. Runs are added in seed order.
-    pub(crate) fn add(
-        &mut self,
-        run: &SeedResult,
-        linearizability: Linearizability,
-        liveness: Option<&Liveness>,
-    ) {
+    pub fn add(&mut self, run: &SeedResult, linearizability: Linearizability, liveness: &Liveness) {
         let analysis = &run.analysis;
         self.seeds += 1;
         self.linearizability.add(run, linearizability);
@@ -294,23 +267,11 @@ impl RowResult {
     }
 
     /// Records stalls, and whether the run hit the time limit. Returns `true` if the run failed or left work undone.
-    fn add_liveness(&mut self, run: &SeedResult, liveness: Option<&Liveness>) -> bool {
-        #[expect(deprecated, reason = "only `RowResult::of` lacks the history")]
-        let (is_failure, is_livelock, is_unfinished) = match liveness {
-            Some(liveness) => {
-                self.availability.add(run.seed, liveness);
-                (
-                    liveness.verdict() == Verdict::Fail,
-                    liveness.recovery == Recovery::Livelock,
-                    liveness.is_unfinished,
-                )
-            }
-            None => {
-                // With an unlimited allowance, `is_stuck` says only whether work was left undone.
-                let is_unfinished = SeedResult { stuck_allowed_ns: u64::MAX, ..run.clone() }.is_stuck();
-                (is_unfinished && run.is_lock_stuck(), false, is_unfinished)
-            }
-        };
+    fn add_liveness(&mut self, run: &SeedResult, liveness: &Liveness) -> bool {
+        self.availability.add(run.seed, liveness);
+        let is_failure = liveness.verdict() == Verdict::Fail;
+        let is_livelock = liveness.recovery == Recovery::Livelock;
+        let is_unfinished = liveness.is_unfinished;
         let lacks_progress = is_failure || is_unfinished;
         self.liveness_failures += u64::from(is_failure);
         self.unfinished_runs += u64::from(is_unfinished && !is_failure);

@@ -163,7 +163,7 @@ pub fn run_scenario(
             let sum = &mut rows[row_index];
             let (liveness, result, linearizability) = result
                 .map_err(|contradiction| RunError::Contradiction { row: sum.row, seed, contradiction })?;
-            sum.add(&result, linearizability, Some(&liveness));
+            sum.add(&result, linearizability, &liveness);
             sum.look_for_event(scenario, seed, &liveness);
         }
         if complete < batch.len() {
@@ -222,7 +222,7 @@ pub fn run_with_liveness(config: &RunConfig) -> Result<(SeedResult, Liveness), C
 
 /// Runs once, and checks the history against the contract and for linearizability.
 /// Returns `None` if `stop` is set before the result is complete.
-pub(crate) fn run_and_cross_check(
+pub fn run_and_cross_check(
     config: &RunConfig,
     stop: Option<&'static AtomicBool>,
 ) -> Result<Option<(Liveness, SeedResult, linearizability::Linearizability)>, Contradiction> {

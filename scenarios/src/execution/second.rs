@@ -7,8 +7,6 @@ use crate::definition::expectation::Count;
 use crate::execution::runner::Results;
 use crate::syntax::fence_names::fence_label;
 
-pub use crate::compat::second::*;
-
 /// The number of seeds on the second engine. With fewer, even frequent events could be missed.
 pub const SEEDS: u64 = 30;
 /// An event in a smaller percentage of runs could be missed by chance.

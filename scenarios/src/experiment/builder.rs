@@ -6,7 +6,7 @@
 use std::fmt::Write;
 
 use fencepost_models::catalogue::WORKLOADS;
-use fencepost_models::internal::targets::GRANT;
+use fencepost_models::catalogue::targets::GRANT;
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 use crate::definition::fault::scene::Scene;

@@ -12,10 +12,11 @@ use std::time::Duration;
 use fencepost_checker::history::{Event, F, FenceMode, Op};
 use fencepost_models::base::aims::NodeInfo;
 use fencepost_models::base::setting::{Setting, SettingKind};
-use fencepost_models::catalogue::{self, behaviour::has_lease};
+use fencepost_models::catalogue;
+use fencepost_models::catalogue::behaviour::has_lease;
+use fencepost_models::catalogue::roles::NodeRole;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run_compact};
-use fencepost_models::internal::NodeRole;
 use fencepost_models::workload::{Pace, WORKLOADS};
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 

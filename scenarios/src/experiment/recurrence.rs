@@ -76,7 +76,7 @@ fn recurrence(
     let checked = checked.map_err(|contradiction| RunError::Contradiction { row, seed, contradiction })?;
     let Some((liveness, run, linearizability)) = checked else { return Ok(None) };
     let mut result = RowResult::empty(scenario, row);
-    result.add(&run, linearizability, Some(&liveness));
+    result.add(&run, linearizability, &liveness);
     let mut failures =
         scenario.fixed_failures(row).filter(|fixed| !STRETCHED.contains(&seed) || is_stretched(fixed));
     Ok(failures.find_map(|fixed| {

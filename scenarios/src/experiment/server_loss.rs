@@ -13,7 +13,7 @@ use std::time::Duration;
 use fencepost_models::base::aims::PRIMARY;
 use fencepost_models::base::policy::Timeout;
 use fencepost_models::catalogue;
-use fencepost_models::internal::targets::REPLICA;
+use fencepost_models::catalogue::targets::REPLICA;
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 use super::builder::{after_first_grant, at_event, permanent};

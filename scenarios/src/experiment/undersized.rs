@@ -12,8 +12,8 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::config::RunConfig;
+use fencepost_sim::action::Action;
 use fencepost_sim::fault::FaultKind;
-use fencepost_sim::internal::Action;
 
 use crate::definition::expectation::Count;
 use crate::definition::fault::strike::can_strike;

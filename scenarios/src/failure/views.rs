@@ -130,7 +130,6 @@ impl Failure {
             Mistake::SkipRelease => &held::SKIPPED_RELEASE,
             Mistake::Hang => &held::HANG,
             Mistake::StopCompeting => &unobtained::STOPS_COMPETING,
-            _ => &calls::OTHER_MISTAKE,
         }
     }
 
@@ -228,7 +227,7 @@ mod tests {
 
     #[test]
     fn a_job_audit_keeps_its_released_names_and_the_text_of_a_lock() {
-        use job::Mistake::*;
+        use crate::failure::views::job::Mistake::*;
         let lock = || "{}".to_owned();
         for (mistake, name) in [
             (ReadBeforeLock(lock()), "read-before-lock"),

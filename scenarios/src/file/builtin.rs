@@ -15,10 +15,6 @@ use crate::file::prune;
 use crate::syntax::nearest::{after_colon, did_you_mean};
 use crate::syntax::shell::STDIN;
 
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use crate::compat::is_path;
-
 /// A built-in scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Builtin {

@@ -12,7 +12,6 @@ use crate::syntax::shell::quoted;
 
 /// A change to a run. It is displayed as the flag that makes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Change {
     /// A parameter and its new value.
     Set(&'static str, String),

@@ -4,9 +4,9 @@ mod literal;
 mod value;
 
 use fencepost_models::catalogue::behaviour::has_lease;
+use fencepost_models::catalogue::library::{Notation, OwnName};
 use fencepost_models::catalogue::{Library, libraries};
 use fencepost_models::client::lock::LockInfo;
-use fencepost_models::internal::{Notation, OwnName};
 
 use crate::definition::parameters::{KnownParameter, all_known, known};
 use crate::syntax::distinct::distinct;

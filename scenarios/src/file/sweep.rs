@@ -9,7 +9,6 @@ const POINTS_MAX: usize = 1_024;
 
 /// Every combination of the values of one or two parameters.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Sweep {
     /// The parameters and their values.
     pub axes: Vec<Vary>,
@@ -19,7 +18,6 @@ pub struct Sweep {
 
 /// One point of a [`Sweep`].
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Combination {
     /// The value on each axis.
     pub values: Vec<String>,

@@ -2,8 +2,8 @@
 
 use std::fmt::Write;
 
+use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Fault, FaultKind, Trigger};
-use fencepost_sim::internal::Action;
 
 use crate::definition::fault::keys::{AFTER, AT, EVENT, LASTS, OCCURRENCE, PASSING, POINT, TARGET, WHAT};
 use crate::definition::fault::kinds::{self, CAUSES, SHAPES};

@@ -88,7 +88,6 @@ pub fn replay(program: &Program, scenario: &Scenario, row: Row, example: Example
 }
 
 /// Returns the name and the text of a scenario file, whose first line is the command that replays one run.
-#[doc(hidden)]
 pub fn replayable_file(stem: &str, scenario: &Scenario, row: Row, seed: u64) -> (String, String) {
     let name = format!("{stem}.toml");
     let text = replayable(&name, scenario, row, seed);

@@ -32,10 +32,6 @@ use crate::syntax::quantity::Span;
 pub use history::{HistoryMismatch, history_of, is_history_of};
 pub use stored::{StoredHistory, StoredHistoryError};
 
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use crate::compat::in_words;
-
 /// Name and version of the format.
 pub const SCHEMA: &str = "fencepost.run/1";
 
@@ -352,7 +348,6 @@ impl SavedRun {
     ///
     /// # Errors
     /// [`SavedError`].
-    #[doc(hidden)]
     pub fn is_from_this_build(path: &Path) -> Result<bool, SavedError> {
         let RunFile { version, build, .. } = Self::read_file(path)?;
         Ok(version == env!("CARGO_PKG_VERSION") && build.conflict(&Build::running()).is_none())
@@ -360,7 +355,6 @@ impl SavedRun {
 
     /// Returns `true` if the current models simulate this run with its saved digest. A run that they refuse, or on which
     /// they fail, is not reproduced.
-    #[doc(hidden)]
     pub fn is_reproduced(&self) -> bool {
         let simulate = || {
             let (_, _, config) = self.restore(Path::new("")).ok()?;

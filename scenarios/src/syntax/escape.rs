@@ -68,6 +68,14 @@ fn escape_where(text: &str, needs_escape: impl Fn(usize, char) -> bool) -> Strin
     escaped
 }
 
+/// Returns at most `width` characters, of which the last is an ellipsis if any are missing.
+pub fn shorten(text: &str, width: usize) -> String {
+    match text.chars().count() > width {
+        true => text.chars().take(width.saturating_sub(1)).chain(['…']).collect(),
+        false => text.to_owned(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

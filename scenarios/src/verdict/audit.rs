@@ -3,7 +3,7 @@
 //! `fencepost-live` fills in an [`Audit`], with one [`CheckResult`] for each [`Check`], and
 //! `fencepost-reports` prints it. The only decision made here is the [exit status](Audit::exit).
 
-pub(crate) mod checks;
+pub mod checks;
 
 use std::time::Duration;
 
@@ -12,7 +12,6 @@ pub use checks::{Check, Severity};
 
 /// The results of an audit.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Audit {
     /// The library's name and version, as its adapter reports them.
     pub library: String,
@@ -72,7 +71,6 @@ impl Audit {
 
 /// The result of one check.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct CheckResult {
     /// The check.
     pub check: Check,
@@ -109,7 +107,6 @@ impl CheckResult {
 
 /// The status of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Status {
     /// At least one experiment tested it, and none failed it.
     Passed,
@@ -123,7 +120,6 @@ pub enum Status {
 
 /// One event of an experiment.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Step {
     /// The time since the start of the experiment.
     pub time: Duration,
@@ -137,7 +133,6 @@ pub struct Step {
 
 /// The measured settings of a client. `None` means that the audit did not observe one.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Behaviour {
     /// The lease that the audit asked for.
     pub requested_lease: Duration,
@@ -165,7 +160,6 @@ pub struct Behaviour {
 
 /// The way in which a holder learns that it has lost the lock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum LossDetection {
     /// The adapter has no `check`, or its `check` succeeds after a loss.
     #[default]

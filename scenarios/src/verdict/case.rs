@@ -13,9 +13,9 @@ use fencepost_checker::{Analysis, Chronicle, Finding};
 use fencepost_models::catalogue;
 use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_models::client::lock::{ClientMisuse, LockInfo};
-use fencepost_models::harness::run::RunOutput;
-use fencepost_models::internal::advice::Hazard;
-use fencepost_models::internal::{Note, Notes, run_for_notes};
+use fencepost_models::harness::advice::Hazard;
+use fencepost_models::harness::run::{RunOutput, run_for_notes};
+use fencepost_models::recording::notes::{Note, Notes};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_sim::fault::FaultKind;
 
@@ -31,7 +31,6 @@ use crate::verdict::trial::Baseline;
 
 /// A checked history and, if it is known, the simulation that produced it.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Case<'a> {
     /// The workload of the clients.
     pub workload: &'a WorkloadInfo,
@@ -170,14 +169,12 @@ impl<'a> Case<'a> {
 
     /// Returns the node that a fault hits if that node takes no part in the run, so that the fault has no
     /// effect.
-    #[doc(hidden)]
     pub fn idle_target(&self, fault: &Nemesis) -> Option<NodeId> {
         let idle = nodes::idle(self.header, self.workload, self.run.map(|run| run.config.data()));
         nodes::idle_target(self.header, fault, &idle)
     }
 
     /// Returns `true` if a fault hits an idle node, or a disk or datagrams that its node does not use.
-    #[doc(hidden)]
     pub fn has_no_effect(&self, fault: &Nemesis) -> bool {
         let is_diskless = |node: NodeId| {
             let config = self.run?.config;
@@ -219,7 +216,6 @@ impl<'a> Case<'a> {
 
     /// Returns those of the [`faults_until`](Self::faults_until) `time_ns` that no experiment has shown to be
     /// harmless.
-    #[doc(hidden)]
     pub fn suspects_until(&self, time_ns: u64) -> impl Iterator<Item = &'a Nemesis> + use<'a> {
         let case = *self;
         self.until(time_ns).iter().rev().filter_map(move |entry| match &entry.event {
@@ -230,7 +226,6 @@ impl<'a> Case<'a> {
 
     /// Returns, for each fault of the run's schedule, whether it fired and no experiment has shown it to be
     /// harmless.
-    #[doc(hidden)]
     pub fn needed_faults(&self) -> Vec<bool> {
         let is_harmless =
             |fault| self.attribution.is_some_and(|attribution| attribution.harmless.contains(fault));
@@ -249,7 +244,6 @@ impl<'a> Case<'a> {
     }
 
     /// Runs the simulation again to collect the notes of its models. A history alone has none.
-    #[doc(hidden)]
     pub fn notes(&self) -> Notes {
         self.run.map(|run| run_for_notes(run.config)).unwrap_or_default()
     }
@@ -344,7 +338,6 @@ impl<'a> Case<'a> {
     }
 
     /// Returns a case whose explanations leave out the faults that `attribution` has cleared.
-    #[doc(hidden)]
     pub fn attributed(&self, attribution: &'a Attribution) -> Case<'a> {
         Case { attribution: Some(attribution), ..*self }
     }

@@ -10,7 +10,6 @@ use super::{LockVerdict, Standing};
 
 /// The locks and fences to recommend for one workload.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Choice<'a> {
     /// The locks, without the unlocked baseline unless it ran alone.
     pub locks: Vec<&'a LockVerdict<'a>>,

@@ -17,7 +17,6 @@ use crate::execution::row::{RowResult, Verdict};
 /// The conclusion about data safety that some evidence supports, ordered from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Claim {
     /// A debit was lost, doubled or invented.
     Fails,
@@ -54,7 +53,6 @@ impl Claim {
 /// The evidence behind the [`Claim`] of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Basis {
     /// A debit was lost, doubled or invented.
     Corrupted,

@@ -13,7 +13,7 @@
 
 pub(crate) mod outcome;
 pub(crate) mod ranking;
-pub(crate) mod server_loss;
+pub mod server_loss;
 
 use fencepost_models::client::lock::DataPlacement;
 
@@ -37,7 +37,6 @@ const IMMEDIATE_NS: u64 = 1_000_000_000;
 ///
 /// Outages are ordered by `is_open` first, so an unbounded one is greater than any that ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct Outage {
     /// Whether the outage is unbounded: it had not ended when the run did, so the duration is a lower bound.
     pub is_open: bool,
@@ -55,7 +54,6 @@ impl Design {
 /// A reason why a design does not pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Defect {
     /// The lock admits two holders, or the data is corrupted, without any fault.
     FailsWithoutFault,
@@ -116,7 +114,6 @@ impl Defect {
 /// A premise of a design's results, which the team must confirm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Condition {
     /// The data is in the store that holds the lock.
     DataWithLock,

@@ -85,7 +85,6 @@ impl Fit {
 
     /// Returns `true` if the data stayed correct in every rated family, with a fence if necessary, as a
     /// review requires.
-    #[doc(hidden)]
     pub fn keeps_data(&self) -> bool {
         !self.fails_without_fault()
             && self.counted().all(|cell| !matches!(cell, Cell::Failed | Cell::Unknown))

@@ -384,8 +384,8 @@ mod tests {
 
     #[test]
     fn a_pass_needs_the_order_runs_and_only_a_required_caution_fails() {
-        use Condition::{Expiry, Kill, Order};
-        use Status::{Failed, Inconclusive, NotTested, Passed};
+        use crate::verdict::job::Condition::{Expiry, Kill, Order};
+        use crate::verdict::job::Status::{Failed, Inconclusive, NotTested, Passed};
         let (plain, strict) =
             (Job::default(), Job { required: vec![Kill], allowed: vec![Expiry], ..Job::default() });
         for (results, expected) in [

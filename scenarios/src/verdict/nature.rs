@@ -23,7 +23,6 @@ use crate::definition::fault::scene::is_client;
 /// The nature of a finding: whether a correct lock would avoid it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Nature {
     /// This client or service has a defect, which a change to it removes.
     Defect,

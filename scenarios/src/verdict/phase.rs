@@ -9,7 +9,6 @@ use crate::execution::row::RowResult;
 
 /// The worst outcome of a row's runs, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Phase {
     /// The runs showed no anomaly.
     NoAnomaly,

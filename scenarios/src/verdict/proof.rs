@@ -5,9 +5,10 @@
 mod narration;
 mod theorem;
 
-use fencepost_checker::internal::proof::Facts;
+use fencepost_checker::proof::Facts;
+use fencepost_models::catalogue::facts::{LockTerms, ServerFaults, facts};
+use fencepost_models::harness::behaviour::DATA;
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::internal::{DATA, LockTerms, ServerFaults, facts};
 
 use crate::definition::design::Design;
 
@@ -65,7 +66,6 @@ impl Proof {
 
 impl Design {
     /// Returns `true` if the model applies to this design, and can corrupt its data.
-    #[doc(hidden)]
     pub fn has_counterexample(&self) -> bool {
         self.facts().is_ok_and(|facts| facts.counterexample().is_some())
     }
@@ -93,7 +93,7 @@ impl Design {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::selection::RowFilter;
+    use crate::definition::selection::RowFilter;
 
     fn design(lock: &str, fence: &str) -> Design {
         let filter =

@@ -296,7 +296,7 @@ mod tests {
 
     #[test]
     fn a_lower_bound_never_satisfies_an_upper_limit() {
-        use Compliance::{Broken, Held, Undecided};
+        use crate::verdict::requirement::Compliance::{Broken, Held, Undecided};
         let reading = Reading { value: 50, is_lower_bound: true, ..Reading::default() };
         let outcome =
             |limit| Requirement::parse(&format!("outage_max_ms{limit}")).unwrap().outcome(reading, 1);

@@ -47,7 +47,7 @@ impl RowResult {
 
     /// Returns a clause that says that the fault is too small for the lease and how to resize it, whether or
     /// not the row is still judged.
-    /// Only [`check_fault_sizes`](crate::judge::check_fault_sizes) finds that out.
+    /// Only [`check_fault_sizes`](crate::experiment::undersized::check_fault_sizes) finds that out.
     pub fn small_fault_note(&self) -> Option<&str> {
         self.undersized.as_ref().map(|undersized| undersized.reason.as_str())
     }

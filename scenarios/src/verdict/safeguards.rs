@@ -6,9 +6,9 @@
 //! design with them. `advice::safeguards` turns the result into changes.
 
 use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
-use fencepost_models::catalogue;
+use fencepost_models::catalogue::{self, advice};
 use fencepost_models::client::lock::LockInfo;
-use fencepost_models::internal::advice::{self, Hazard};
+use fencepost_models::harness::advice::Hazard;
 
 use crate::definition::design::{Design, behind_pooler};
 use crate::definition::parameters::{Parameter, Parameters};

@@ -33,7 +33,6 @@ const BLAMED_SHARE: u64 = 10;
 
 /// An outage and its explanation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Stall {
     /// The outage.
     pub outage: Outage,
@@ -51,7 +50,6 @@ pub struct Stall {
 
 /// A grant that held the lock while no running client used it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Blocker {
     /// The grant.
     pub hold: Hold,
@@ -71,7 +69,6 @@ pub struct Blocker {
 
 /// The reason why a client did not release a grant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Lapse {
     /// The client never learnt of the grant.
     Unclaimed,
@@ -103,7 +100,6 @@ pub enum Lapse {
 
 /// The reason why a service kept an unused grant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Keeper {
     /// The lease, of this many nanoseconds, had yet to expire.
     Lease(u64),
@@ -192,7 +188,6 @@ impl Stall {
     }
 
     /// Returns `true` if, halfway through the outage, none of `callers` could reach a majority of `servers`.
-    #[doc(hidden)]
     pub fn lacks_quorum(&self, case: &Case<'_>, callers: &[NodeId], servers: &[NodeId]) -> bool {
         let midway_ns = self.outage.from_ns.midpoint(self.outage.to_ns);
         let active = active_faults(case, midway_ns, midway_ns);

@@ -30,7 +30,6 @@ use crate::syntax::distinct::distinct;
 
 /// The conclusion from all runs of one lock and workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Standing {
     /// The data was wrong, and no fence that ran rules that out.
     Unprotected,
@@ -70,7 +69,6 @@ pub struct Verdicts<'r> {
 
 /// The rows of one lock and workload, and their meaning.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct LockVerdict<'r> {
     /// The lock.
     pub lock: &'static LockInfo,

@@ -20,7 +20,6 @@ use crate::file::change::parameter;
 
 /// The property that a change should restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Goal {
     /// No debit is lost, overwritten, doubled or invented.
     Data,
@@ -32,7 +31,6 @@ pub enum Goal {
 
 /// The result of testing a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Outcome {
     /// The goal is met, the same faults fire, and the work finishes.
     Fixed,
@@ -66,7 +64,6 @@ fn is_as_safe(after: &Counts, before: &Counts, faults: &[Fault]) -> bool {
 
 /// A finished run, against which changes are tested.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Baseline<'a> {
     /// The scenario of the run.
     pub scenario: &'a Scenario,

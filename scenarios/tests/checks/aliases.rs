@@ -4,9 +4,9 @@ use std::path::Path;
 
 use fencepost_checker::Digest;
 use fencepost_scenarios::Scenario;
-use fencepost_scenarios::fault::presets;
-use fencepost_scenarios::saved::SavedRun;
-use fencepost_scenarios::selection::RowFilter;
+use fencepost_scenarios::definition::fault::presets;
+use fencepost_scenarios::definition::selection::RowFilter;
+use fencepost_scenarios::output::saved::SavedRun;
 
 const SPELLINGS: [(&str, &str); 6] = [
     ("what", "kind"),

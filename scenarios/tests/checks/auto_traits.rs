@@ -2,7 +2,8 @@
 
 use std::panic::{RefUnwindSafe, UnwindSafe};
 
-use fencepost_scenarios::{json, matrix, suite};
+use fencepost_scenarios::batch::{matrix, suite};
+use fencepost_scenarios::output::json;
 
 const fn has_auto_traits<T: Send + Sync + Unpin + UnwindSafe + RefUnwindSafe>() {}
 

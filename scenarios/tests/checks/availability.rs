@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use fencepost_models::catalogue::LOCKS;
 use fencepost_models::harness::run::run;
-use fencepost_scenarios::judge::{self, Requirement};
-use fencepost_scenarios::runner::{self, Options, run_scenario};
-use fencepost_scenarios::selection::Selection;
-use fencepost_scenarios::{Exit, Liveness, Recovery, Scenario, builtin};
+use fencepost_scenarios::definition::selection::Selection;
+use fencepost_scenarios::execution::runner::{self, Options, run_scenario};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::verdict::judge;
+use fencepost_scenarios::verdict::requirement::Requirement;
+use fencepost_scenarios::{Exit, Liveness, Recovery, Scenario};
 
 use crate::support::run_all;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use fencepost_models::client::lock::LockInfo;
-use fencepost_scenarios::builtin::{self, LoadError};
+use fencepost_scenarios::file::builtin::{self, LoadError};
 use fencepost_scenarios::{Check, fence_name};
 
 #[test]

@@ -4,7 +4,8 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use fencepost_models::harness::run::{run, run_watched};
-use fencepost_scenarios::{Liveness, Scenario, runner};
+use fencepost_scenarios::execution::runner;
+use fencepost_scenarios::{Liveness, Scenario};
 
 #[derive(Clone, Copy, Debug)]
 struct RunSummary {

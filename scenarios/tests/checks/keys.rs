@@ -1,10 +1,10 @@
 //! The key tables agree with the parser.
 
 use fencepost_scenarios::Scenario;
-use fencepost_scenarios::fault::keys::{EVENT_KEYS, POINT_KEYS};
-use fencepost_scenarios::fault::kinds;
-use fencepost_scenarios::keys::per_lock::SETUP;
-use fencepost_scenarios::keys::{Absent, FIXED, HEAD, JUDGED, Key, SELECTING};
+use fencepost_scenarios::definition::fault::keys::{EVENT_KEYS, POINT_KEYS};
+use fencepost_scenarios::definition::fault::kinds;
+use fencepost_scenarios::definition::keys::per_lock::SETUP;
+use fencepost_scenarios::definition::keys::{Absent, FIXED, HEAD, JUDGED, Key, SELECTING};
 
 type File = dyn Fn(&[String]) -> String;
 

@@ -6,7 +6,8 @@ use fencepost_checker::linearizability::{check, disagreement};
 use fencepost_checker::{Analysis, analyse};
 use fencepost_models::catalogue;
 use fencepost_models::harness::run::{RunOutput, run};
-use fencepost_scenarios::{Row, Scenario, builtin};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::{Row, Scenario};
 use proptest::prelude::*;
 use proptest::sample::Index;
 

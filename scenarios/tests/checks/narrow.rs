@@ -1,7 +1,8 @@
 //! A scenario's text, narrowed to some of its rows.
 
-use fencepost_scenarios::selection::{RowFilter, Selection};
-use fencepost_scenarios::{Scenario, builtin};
+use fencepost_scenarios::Scenario;
+use fencepost_scenarios::definition::selection::{RowFilter, Selection};
+use fencepost_scenarios::file::builtin;
 
 fn wanted(locks: &[&str], fences: &[&str], workloads: &[&str], seeds: Option<u64>) -> RowFilter {
     let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();

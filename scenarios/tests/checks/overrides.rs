@@ -1,8 +1,9 @@
 //! Parameter overrides and the scenario text that they produce.
 
 use fencepost_checker::history::RestartPolicy;
-use fencepost_scenarios::parameters::Origin;
-use fencepost_scenarios::{Scenario, SetError, Span, builtin};
+use fencepost_scenarios::definition::parameters::Origin;
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::{Scenario, SetError, Span};
 use proptest::prelude::*;
 
 fn gc_pause() -> Scenario {

@@ -1,7 +1,9 @@
 //! Reproductions of published experiments: the anomaly appears, and the documented fix works.
 
-use fencepost_scenarios::runner::run_seed;
-use fencepost_scenarios::{RowResult, Scenario, Share, builtin, fence_name};
+use fencepost_scenarios::definition::selection::Selection;
+use fencepost_scenarios::execution::runner::{Options, run_scenario};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::{Scenario, Share, fence_name};
 
 const SEEDS: u64 = 12;
 
@@ -14,9 +16,8 @@ fn jepsen(settings: &str) -> Scenario {
 /// Returns the share of acknowledged updates that were lost.
 fn lost(scenario: &Scenario, lock: &str, fence: &str) -> Share {
     let row = scenario.rows().into_iter().find(|row| row.lock.name == lock && fence_name(row.fence) == fence);
-    let row = row.unwrap();
-    let runs: Vec<_> = (0..SEEDS).map(|seed| run_seed(&scenario.run_config(row, seed)).unwrap()).collect();
-    RowResult::of(row, &scenario.faults, &runs).harmed
+    let selection = Selection { rows: vec![(row.unwrap(), SEEDS)], ..Selection::all(scenario) };
+    run_scenario(scenario, &selection, &Options::default(), &|| {}).unwrap().rows[0].harmed
 }
 
 fn percent(share: Share) -> f64 {

@@ -2,10 +2,13 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::{self, FENCES};
-use fencepost_scenarios::expectation::{Comparison, Contract, Count, Party, Property, Relation, blame_holds};
-use fencepost_scenarios::fault::drawn;
-use fencepost_scenarios::parameters::{KNOWN, KnownParameter};
-use fencepost_scenarios::{Check, Number, Scenario, Span, applies, builtin, fence_name};
+use fencepost_scenarios::definition::expectation::{
+    Comparison, Contract, Count, Party, Property, Relation, blame_holds,
+};
+use fencepost_scenarios::definition::fault::drawn;
+use fencepost_scenarios::definition::parameters::{KNOWN, KnownParameter};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::{Check, Number, Scenario, Span, applies, fence_name};
 use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
 use proptest::prelude::*;
 

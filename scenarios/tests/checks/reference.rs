@@ -7,9 +7,11 @@ mod schema;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use fencepost_scenarios::runner::{Options, run_scenario};
-use fencepost_scenarios::selection::Selection;
-use fencepost_scenarios::{Exit, Scenario, builtin, judge};
+use fencepost_scenarios::definition::selection::Selection;
+use fencepost_scenarios::execution::runner::{Options, run_scenario};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::verdict::judge;
+use fencepost_scenarios::{Exit, Scenario};
 use serde_json::Value;
 
 fn docs(name: &str) -> PathBuf {

@@ -10,10 +10,10 @@ use fencepost_models::client::lock::{Family, LockInfo};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::run_compact;
 use fencepost_scenarios::Scenario;
-use fencepost_scenarios::parameters::all_known;
-use fencepost_scenarios::quantity::Kind;
-use fencepost_scenarios::runner::run_seed;
-use fencepost_scenarios::saved::MODEL_REVISION;
+use fencepost_scenarios::definition::parameters::all_known;
+use fencepost_scenarios::execution::runner::run_seed;
+use fencepost_scenarios::output::saved::MODEL_REVISION;
+use fencepost_scenarios::syntax::quantity::Kind;
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 fn fingerprint(runs: impl IntoIterator<Item = RunConfig>) -> String {

@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use fencepost_models::catalogue::{self, LOCKS};
-use fencepost_scenarios::judge::{self, Requirement};
-use fencepost_scenarios::runner::{Options, run_scenario};
-use fencepost_scenarios::selection::{RowFilter, Selection};
-use fencepost_scenarios::{Exit, Results, Scenario, Verdict, builtin};
+use fencepost_scenarios::definition::selection::{RowFilter, Selection};
+use fencepost_scenarios::execution::runner::{Options, run_scenario};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::verdict::judge;
+use fencepost_scenarios::verdict::requirement::Requirement;
+use fencepost_scenarios::{Exit, Results, Scenario, Verdict};
 
 const HEAD: &str = "format = 1\ntitle = 't'\ndescription = 's'\nlocks = ['redis', 'raft']\nworkloads = 'ledger'\nfences = 'off'\n\
                     seeds = { default = 2, raft = 3 }\n";
@@ -55,7 +57,7 @@ fn raft_names_the_etcd_lock_everywhere() {
     for name in ["raft", "raft*"] {
         assert_eq!(Selection::of(&scenario, &only(name)), Selection::of(&scenario, &only("etcd")));
         assert_eq!(
-            fencepost_scenarios::matrix::parts(&[name.to_owned()], 1).unwrap()[0].scenario.locks,
+            fencepost_scenarios::batch::matrix::parts(&[name.to_owned()], 1).unwrap()[0].scenario.locks,
             [etcd]
         );
     }

@@ -2,11 +2,14 @@
 
 use fencepost_checker::history::Event;
 use fencepost_models::harness::run::run;
-use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::fault::strike::can_strike;
-use fencepost_scenarios::judge::{self, Requirement};
-use fencepost_scenarios::selection::{RowFilter, Selection, SelectionError};
-use fencepost_scenarios::{Exit, Scenario, Strikes, Verdict, builtin, json};
+use fencepost_scenarios::definition::fault::strike::can_strike;
+use fencepost_scenarios::definition::selection::{RowFilter, Selection, SelectionError};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::output::json;
+use fencepost_scenarios::verdict::judge;
+use fencepost_scenarios::verdict::requirement::Requirement;
+use fencepost_scenarios::{Exit, Scenario, Strikes, Verdict};
 
 use crate::support::run_all;
 

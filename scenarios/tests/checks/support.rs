@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
-use fencepost_scenarios::builtin;
-use fencepost_scenarios::runner::{Options, run_scenario};
-use fencepost_scenarios::selection::Selection;
-use fencepost_scenarios::{Exit, Results, Scenario, judge};
+use fencepost_scenarios::definition::selection::Selection;
+use fencepost_scenarios::execution::runner::{Options, run_scenario};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::verdict::judge;
+use fencepost_scenarios::{Exit, Results, Scenario};
 
 /// Runs every row and seed of a scenario.
 pub fn run_all(scenario: &Scenario) -> Results {

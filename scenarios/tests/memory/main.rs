@@ -11,7 +11,9 @@ use fencepost_checker::{Chronicle, analyse, digest, jsonl, linearizability};
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run, run_compact};
-use fencepost_scenarios::{Row, Scenario, builtin, runner};
+use fencepost_scenarios::execution::runner;
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::{Row, Scenario};
 
 const LONG_LEDGER: &str = include_str!("quadratic-memory.toml");
 

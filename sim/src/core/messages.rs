@@ -8,7 +8,6 @@ use crate::net::{Message, MessageInfo, NEVER};
 
 /// A message that is about to be sent on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Outgoing {
     /// The sender.
     pub from: NodeId,

@@ -5,7 +5,6 @@
 mod catalogue;
 mod clock_properties;
 mod clocks;
-mod compat;
 mod connections;
 mod datagrams;
 mod determinism;

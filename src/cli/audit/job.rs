@@ -8,12 +8,14 @@ use std::path::{self, Path};
 
 use anyhow::{anyhow, bail, ensure};
 use clap::Args;
-use fencepost_live::internal::{JobAuditor, Operator};
-use fencepost_logs::internal::{Placeholders, Secrets};
-use fencepost_reports::internal::{JobCard, unwatched};
+use fencepost_live::job::{JobAuditor, Operator};
+use fencepost_logs::secrets::{Placeholders, Secrets};
+use fencepost_reports::job::JobCard;
+use fencepost_reports::job::addresses::unwatched;
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::internal::job::{self, Job, Schedule, Setting};
-use fencepost_scenarios::internal::quoted;
+use fencepost_scenarios::definition::job::{Job, Schedule, Setting};
+use fencepost_scenarios::file::job;
+use fencepost_scenarios::syntax::shell::quoted;
 
 use super::progress::Progress;
 use crate::cli::interrupt::{self, INTERRUPTED};

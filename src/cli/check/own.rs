@@ -15,7 +15,7 @@ use fencepost_logs::{Source, Status};
 use fencepost_reports::page::histories::Part;
 use fencepost_reports::terminal::check::Native;
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::internal::exit_of_history;
+use fencepost_scenarios::verdict::run::exit_of_history;
 use serde_json::json;
 
 use super::{Checked, Checker, require};

@@ -6,13 +6,13 @@
 use std::ops::RangeInclusive;
 
 use anyhow::Context;
-use fencepost_logs::internal::fails_on_double_holders;
+use fencepost_logs::check::report::fails_on_double_holders;
 use fencepost_logs::{Report, Status};
 use fencepost_reports::numbers::wrapped;
 use fencepost_reports::terminal::check::View;
 use fencepost_reports::terminal::paint::Paint;
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::expectation::{Comparison, Count};
+use fencepost_scenarios::definition::expectation::{Comparison, Count};
 use serde_json::json;
 
 use super::Checked;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use fencepost_reports::{junit, page, terminal};
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::hunt::Report;
+use fencepost_scenarios::batch::hunt::Report;
 
 use crate::cli::output::{Flag, Outputs};
 use crate::cli::program;

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use fencepost_reports::numbers::grouped;
 use fencepost_reports::terminal;
-use fencepost_scenarios::hunt::{Budget, Report};
+use fencepost_scenarios::batch::hunt::{Budget, Report};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 use crate::cli::screen::Screen;
@@ -42,7 +42,6 @@ impl Progress {
         let percent = match report.budget {
             Budget::Trials(runs) => report.next_trial.unwrap_or(runs) * 100 / runs,
             Budget::Milliseconds(ms) => (self.bar.elapsed().as_millis() as u64 * 100 / ms).min(100),
-            _ => 0,
         };
         let message =
             format!("{percent} %, {} runs, {} found", grouped(report.coverage.runs), report.findings.len());

@@ -3,18 +3,19 @@
 
 use clap::ValueEnum;
 use fencepost_live::Plan;
-use fencepost_live::internal::{adapter_for, adapters};
+use fencepost_live::adapter::names::{adapter_for, adapters};
 use fencepost_models::base::aims::CLIENTS;
+use fencepost_models::catalogue::library::Notation;
 use fencepost_models::catalogue::{self, ALIASES, FENCES, WORKLOADS};
 use fencepost_models::client::lock::LockInfo;
-use fencepost_models::internal::Notation;
-use fencepost_scenarios::fault::kinds::{self, CAUSES, End, FaultKindInfo, SHAPES};
-use fencepost_scenarios::fault::presets;
-use fencepost_scenarios::fault::scene::{PARTS, Scene, shown};
-use fencepost_scenarios::internal::fence_label;
-use fencepost_scenarios::keys::{Absent, Key, Value};
-use fencepost_scenarios::parameters::{KnownParameter, all_known};
-use fencepost_scenarios::{Scenario, client};
+use fencepost_scenarios::Scenario;
+use fencepost_scenarios::definition::client;
+use fencepost_scenarios::definition::fault::kinds::{self, CAUSES, End, FaultKindInfo, SHAPES};
+use fencepost_scenarios::definition::fault::presets;
+use fencepost_scenarios::definition::fault::scene::{PARTS, Scene, shown};
+use fencepost_scenarios::definition::keys::{Absent, Key, Value};
+use fencepost_scenarios::definition::parameters::{KnownParameter, all_known};
+use fencepost_scenarios::syntax::fence_names::fence_label;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Topic {

@@ -9,7 +9,7 @@ use std::io::{self, BufReader, ErrorKind, Read};
 use std::path::Path;
 
 use fencepost_checker::Digest;
-use fencepost_scenarios::saved::{self, SavedRun, history_of};
+use fencepost_scenarios::output::saved::{self, SavedRun, history_of};
 use serde::Deserialize;
 use serde_json::Value;
 

@@ -8,18 +8,20 @@ use std::path::PathBuf;
 
 use anyhow::{bail, ensure};
 use clap::Args;
-use fencepost_reports::internal::{IncidentReport, Prompt};
+use fencepost_reports::incident::{IncidentReport, Prompt};
 use fencepost_reports::numbers::counted;
-use fencepost_scenarios::internal::Failure;
-use fencepost_scenarios::internal::incident::{Answer, Diagnosis, Incident, Question, Replies, Symptom};
-use fencepost_scenarios::review::{Design, ReviewError};
+use fencepost_scenarios::batch::incident::Diagnosis;
+use fencepost_scenarios::batch::incident::shortlist::Replies;
+use fencepost_scenarios::batch::review::{Design, ReviewError};
+use fencepost_scenarios::definition::incident::{Incident, Symptom};
+use fencepost_scenarios::failure::Failure;
+use fencepost_scenarios::failure::question::{Answer, Question};
 
 use super::{Arguments, pauses};
-use crate::cli::interrupt;
 use crate::cli::output::{Flag, Outputs};
-use crate::cli::program;
 use crate::cli::progress::spinner;
 use crate::cli::screen::Screen;
+use crate::cli::{interrupt, program};
 
 /// The longest time that a team can report, in nanoseconds.
 const TIME_MAX_NS: i64 = 30 * 24 * 3_600 * 1_000_000_000;
@@ -192,7 +194,7 @@ pub(super) fn run(
         interrupt::listen()?;
     }
     let (program, library) = (screen.program.clone(), design.row().lock.client_name());
-    let adapter = fencepost_live::internal::adapter_for(library);
+    let adapter = fencepost_live::adapter::names::adapter_for(library);
     let mut diagnosis = simulate(design, with_replies(incident, &replies), threads, screen)?;
     let mut has_shown_recovery = false;
     let report = loop {

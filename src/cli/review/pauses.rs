@@ -9,8 +9,8 @@ use fencepost_logs::pauses::Pauses;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_reports::numbers::long_time;
 use fencepost_reports::review::Usage;
-use fencepost_scenarios::quantity::{self, Kind};
-use fencepost_scenarios::review::{Design, leases_for};
+use fencepost_scenarios::batch::review::{Design, leases_for};
+use fencepost_scenarios::syntax::quantity::{self, Kind};
 
 use crate::cli::input;
 use crate::cli::screen::Screen;

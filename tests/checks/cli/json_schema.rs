@@ -7,10 +7,12 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use fencepost_reports::internal::JobCard;
-use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{
-    Anomaly, Condition, ConditionResult, Cycle, Event, EventKind, Finding, Harm, JobAudit, Mistake, Obstacle,
+use fencepost_reports::job::JobCard;
+use fencepost_scenarios::definition::job::Condition;
+use fencepost_scenarios::verdict::audit::Status;
+use fencepost_scenarios::verdict::fix::{Anomaly, Cycle};
+use fencepost_scenarios::verdict::job::{
+    ConditionResult, Event, EventKind, Finding, Harm, JobAudit, Mistake, Obstacle,
 };
 use serde_json::{Value, json};
 
@@ -64,7 +66,7 @@ fn the_audit_schema_describes_every_kind_of_result() {
     interrupted.interrupted = true;
     (serverless.server, serverless.behaviour) = Default::default();
     for (audit, code) in [(audits::broken(), 1), (interrupted, 130), (serverless, 0)] {
-        let document: Value = serde_json::from_str(&fencepost::reports::audit::json(&audit)).unwrap();
+        let document: Value = serde_json::from_str(&fencepost_reports::audit::json(&audit)).unwrap();
         assert_eq!(document["exit_code"], code);
         assert_described(&schema, document, "/trace/0");
     }

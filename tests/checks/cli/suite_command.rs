@@ -411,6 +411,6 @@ fn a_directory_that_is_not_searched_gets_a_warning_if_it_holds_other_scenarios()
 
     let locks = dir.join("locks");
     let listed = ["cycle", "latest", "linked", "own/a.toml"].map(|name| locks.join(name));
-    assert_eq!(fencepost_scenarios::folder::files_below(&locks).unwrap(), listed);
+    assert_eq!(fencepost_scenarios::file::folder::files_below(&locks).unwrap(), listed);
     assert!(fencepost(&["check", text(&locks)]).stderr.contains("locks/linked, a hidden"));
 }

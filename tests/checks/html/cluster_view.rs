@@ -3,16 +3,17 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use fencepost::checker::history::{self, Event, Nemesis};
-use fencepost::checker::{Chronicle, analyse};
-use fencepost::models::catalogue;
-use fencepost::models::harness::config::RunConfig;
-use fencepost::models::harness::run::RunOutput;
-use fencepost::reports::cluster;
-use fencepost::reports::page::stage;
-use fencepost::reports::story::Story;
-use fencepost::scenarios::selection::{RowFilter, Selection};
-use fencepost::scenarios::{Row, builtin};
+use fencepost_checker::history::{self, Event, Nemesis};
+use fencepost_checker::{Chronicle, analyse};
+use fencepost_models::catalogue;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::RunOutput;
+use fencepost_reports::cluster;
+use fencepost_reports::page::stage;
+use fencepost_reports::story::Story;
+use fencepost_scenarios::Row;
+use fencepost_scenarios::definition::selection::{RowFilter, Selection};
+use fencepost_scenarios::file::builtin;
 use serde_json::{Value, json};
 
 use crate::html::browser::{ENTER, HOME, RIGHT, written};

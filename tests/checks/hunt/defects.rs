@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use fencepost::models::catalogue;
+use fencepost_models::catalogue;
 use serde_json::Value;
 
 use crate::hunt::{findings, json, run};
@@ -118,15 +118,14 @@ fn a_fault_can_delay_one_request_or_response() {
              [[faults]]\nkind = \"hold-message\"\ntarget = \"{from}\"\nto = \"{to}\"\n\
              at = {{ event = \"{event}\", occurrence = 1 }}\nduration = \"5s\"\n"
         );
-        let scenario = fencepost::scenarios::Scenario::parse("held", "held.toml", &text).unwrap();
+        let scenario = fencepost_scenarios::Scenario::parse("held", "held.toml", &text).unwrap();
         let config = scenario.run_config(scenario.rows()[0], 0);
-        let (output, messages) = fencepost::models::harness::messages::run_listing_messages(&config);
+        let (output, messages) = fencepost_models::harness::messages::run_listing_messages(&config);
         let sent_ns = messages.iter().find(|message| message.event == event).unwrap().time_ns;
-        let is_hold = |entry: &&fencepost::checker::history::Entry| {
-            format!("{:?}", entry.event).contains("HoldMessage")
-        };
+        let is_hold =
+            |entry: &&fencepost_checker::history::Entry| format!("{:?}", entry.event).contains("HoldMessage");
         assert_eq!(output.entries.iter().find(is_hold).unwrap().time_ns, sent_ns, "{event}");
-        assert_eq!(output.engine_digest, fencepost::models::harness::run::run(&config).engine_digest);
+        assert_eq!(output.engine_digest, fencepost_models::harness::run::run(&config).engine_digest);
     }
 }
 

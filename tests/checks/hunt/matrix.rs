@@ -1,11 +1,12 @@
 //! `fencepost matrix`: cells, ratings and costs.
 
-use fencepost::checker::finding::Party;
-use fencepost::models::catalogue;
-use fencepost::models::client::lock::DataPlacement;
-use fencepost::scenarios::matrix::{Cell, FAMILIES, Fit};
-use fencepost::scenarios::runner::run_seed;
-use fencepost::scenarios::{Row, builtin};
+use fencepost_checker::finding::Party;
+use fencepost_models::catalogue;
+use fencepost_models::client::lock::DataPlacement;
+use fencepost_scenarios::Row;
+use fencepost_scenarios::batch::matrix::{Cell, FAMILIES, Fit};
+use fencepost_scenarios::execution::runner::run_seed;
+use fencepost_scenarios::file::builtin;
 use serde_json::Value;
 
 use crate::support::{fencepost, names_in, refused, scratch};

@@ -5,9 +5,11 @@
 use std::fmt::Write;
 use std::{env, fs};
 
-use fencepost_scenarios::internal::Failure;
-use fencepost_scenarios::internal::incident::{Answer, Context, Incident, Question, Symptom};
-use fencepost_scenarios::review::Design;
+use fencepost_scenarios::batch::review::Design;
+use fencepost_scenarios::definition::incident::{Incident, Symptom};
+use fencepost_scenarios::failure::Failure;
+use fencepost_scenarios::failure::question::{Answer, Question};
+use fencepost_scenarios::failure::wording::Context;
 
 use super::diagnosis;
 use super::questions::design;

@@ -3,11 +3,14 @@
 use std::process::Command;
 
 use fencepost_models::catalogue;
-use fencepost_scenarios::internal::default_workload;
-use fencepost_scenarios::internal::incident::{Answer, Diagnosis, Incident, Question, Replies, Shortlist};
-use fencepost_scenarios::review::Design;
-use fencepost_scenarios::runner::Options;
-use fencepost_scenarios::selection::RowFilter;
+use fencepost_scenarios::batch::incident::Diagnosis;
+use fencepost_scenarios::batch::incident::shortlist::{Replies, Shortlist};
+use fencepost_scenarios::batch::review::Design;
+use fencepost_scenarios::batch::review::design::default_workload;
+use fencepost_scenarios::definition::incident::Incident;
+use fencepost_scenarios::definition::selection::RowFilter;
+use fencepost_scenarios::execution::runner::Options;
+use fencepost_scenarios::failure::question::{Answer, Question};
 
 use super::{diagnosis, names, review, unwrapped};
 use crate::support::refused;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use fencepost::scenarios::audit::{Audit, Check, CheckResult, Severity, Status};
+use fencepost_scenarios::verdict::audit::{Audit, Check, CheckResult, Severity, Status};
 use serde_json::Value;
 
 use crate::support::schema::{assert_described, published};
@@ -30,7 +30,7 @@ fn cards() -> Vec<Value> {
             })
             .map(|check| CheckResult::new(*check, Status::Failed, String::new()))
             .collect();
-        serde_json::from_str(&fencepost::reports::audit::json(&audit)).unwrap()
+        serde_json::from_str(&fencepost_reports::audit::json(&audit)).unwrap()
     };
     stored.lines().map(card).collect()
 }

@@ -1,8 +1,8 @@
 //! Requests that end before any process starts.
 
-use fencepost::scenarios::builtin;
-use fencepost::scenarios::selection::RowFilter;
 use fencepost_live::{Plan, Subject};
+use fencepost_scenarios::definition::selection::RowFilter;
+use fencepost_scenarios::file::builtin;
 
 use super::{Sandbox, assert_says};
 

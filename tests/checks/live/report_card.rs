@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::{Command, Stdio};
 
-use fencepost::scenarios::review::Design;
+use fencepost_scenarios::batch::review::Design;
 use serde_json::Value;
 
 use super::{Sandbox, assert_says, eventually};

@@ -2,9 +2,9 @@
 
 use std::fmt::Write;
 
-use fencepost::checker::jsonl;
-use fencepost::models::harness::run;
-use fencepost::scenarios::builtin;
+use fencepost_checker::jsonl;
+use fencepost_models::harness::run;
+use fencepost_scenarios::file::builtin;
 
 /// Returns a short valid history.
 fn history() -> String {

@@ -2,8 +2,9 @@
 
 use std::process::Command;
 
-use fencepost::models::catalogue;
-use fencepost::scenarios::{builtin, parameters};
+use fencepost_models::catalogue;
+use fencepost_scenarios::definition::parameters;
+use fencepost_scenarios::file::builtin;
 
 const PAGE: &str = include_str!("../../../docs/which-lock.md");
 

@@ -4,9 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use fencepost_reports::junit::whole_junit;
-use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::review::Design;
-use fencepost_scenarios::suite::{DesignOutcome, Report};
+use fencepost_scenarios::batch::review::Design;
+use fencepost_scenarios::batch::suite::{DesignOutcome, Report};
+use fencepost_scenarios::output::command_line::Program;
 use serde_json::{Value, json};
 
 use super::{text, words};

@@ -1,11 +1,11 @@
 //! The conclusions that an experienced reviewer would draw.
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::review::{
+use fencepost_scenarios::batch::review::{
     Advantage, Condition, Defect, Failure, Outcome, Review, ranked, recommended,
 };
-use fencepost_scenarios::runner::Options;
-use fencepost_scenarios::storage::Storage;
+use fencepost_scenarios::definition::storage::Storage;
+use fencepost_scenarios::execution::runner::Options;
 use fencepost_scenarios::verdict::Claim;
 use serde_json::json;
 

@@ -1,7 +1,7 @@
 //! Lease sizing, against closed forms that the implementation does not use.
 
-use fencepost_scenarios::review::Exposure;
-use fencepost_scenarios::runner::Options;
+use fencepost_scenarios::batch::review::Exposure;
+use fencepost_scenarios::execution::runner::Options;
 
 use super::{design, run, text, words};
 use crate::support::{fencepost, refused, scratch};

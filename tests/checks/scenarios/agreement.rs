@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use fencepost::models::catalogue;
-use fencepost::models::resources::fence;
-use fencepost::scenarios::builtin;
-use fencepost::scenarios::fault::kinds;
-use fencepost::scenarios::internal::label_of_fence;
+use fencepost_models::catalogue;
+use fencepost_models::resources::fence;
+use fencepost_scenarios::definition::fault::kinds;
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::syntax::fence_names::label_of_fence;
 use serde_json::Value;
 
 use crate::support::{Ran, fencepost, scratch};

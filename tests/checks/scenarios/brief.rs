@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use fencepost::scenarios::builtin;
+use fencepost_scenarios::file::builtin;
 
 use crate::support::{fencepost, scratch};
 

@@ -1,13 +1,14 @@
 //! A deliberately broken fence must be found by the same path as real failures, and the resource be blamed.
 
-use fencepost::checker::analysis::Line;
-use fencepost::checker::finding::{Blame, Party};
-use fencepost::checker::history::{FenceMode, RefuseReason};
-use fencepost::models::resources::fence::{self, Fence, Memory, Proof};
-use fencepost::scenarios::expectation::{Count, Party as Blamed};
-use fencepost::scenarios::runner::{Options, run_scenario, run_seed};
-use fencepost::scenarios::selection::{RowFilter, Selection};
-use fencepost::scenarios::{Results, Scenario, builtin};
+use fencepost_checker::analysis::Line;
+use fencepost_checker::finding::{Blame, Party};
+use fencepost_checker::history::{FenceMode, RefuseReason};
+use fencepost_models::resources::fence::{self, Fence, Memory, Proof};
+use fencepost_scenarios::definition::expectation::{Count, Party as Blamed};
+use fencepost_scenarios::definition::selection::{RowFilter, Selection};
+use fencepost_scenarios::execution::runner::{Options, run_scenario, run_seed};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::{Results, Scenario};
 
 /// A fence that tracks the highest token but still admits smaller ones.
 struct Broken(Box<dyn Fence>);

@@ -3,12 +3,13 @@
 
 use std::cell::Cell;
 
-use fencepost::checker::history::{FenceMode, RefuseReason};
-use fencepost::models::harness::run;
-use fencepost::models::resources::fence::{self, Fence, Memory, Proof};
-use fencepost::scenarios::runner::{Options, run_scenario};
-use fencepost::scenarios::selection::Selection;
-use fencepost::scenarios::{Results, Scenario, builtin};
+use fencepost_checker::history::{FenceMode, RefuseReason};
+use fencepost_models::harness::run;
+use fencepost_models::resources::fence::{self, Fence, Memory, Proof};
+use fencepost_scenarios::definition::selection::Selection;
+use fencepost_scenarios::execution::runner::{Options, run_scenario};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::{Results, Scenario};
 
 const SEEDS: u64 = 50;
 

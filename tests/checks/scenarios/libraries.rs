@@ -4,13 +4,15 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use fencepost::checker::history::{CheckDepth, FenceMode, TokenOrigin};
-use fencepost::models::catalogue::{self, LOCKS, behaviour};
-use fencepost::models::harness::config::RunConfig;
-use fencepost::models::harness::run::run;
-use fencepost::scenarios::saved::SavedRun;
-use fencepost::scenarios::selection::{RowFilter, Selection};
-use fencepost::scenarios::{Row, Scenario, builtin, runner};
+use fencepost_checker::history::{CheckDepth, FenceMode, TokenOrigin};
+use fencepost_models::catalogue::{self, LOCKS, behaviour};
+use fencepost_models::harness::config::RunConfig;
+use fencepost_models::harness::run::run;
+use fencepost_scenarios::definition::selection::{RowFilter, Selection};
+use fencepost_scenarios::execution::runner;
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::output::saved::SavedRun;
+use fencepost_scenarios::{Row, Scenario};
 
 /// A holder that is partitioned from the servers during a job that outlasts its lease.
 const PARTITION: &str = r#"

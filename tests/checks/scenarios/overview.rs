@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use fencepost::scenarios::builtin;
-use fencepost::scenarios::command_line::{self, Program};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::output::command_line::{self, Program};
 use serde_json::Value;
 
 use crate::support::{Ran, fencepost, scratch};
@@ -74,7 +74,7 @@ fn locks_with_different_numbers_of_runs_are_compared_per_run() {
 fn slow_every_command_that_promises_a_failure_shows_one() {
     let mut commands = BTreeSet::new();
     for scenario in builtin::all().iter().map(|builtin| builtin.scenario().unwrap()) {
-        for lock in fencepost::models::catalogue::LOCKS.iter() {
+        for lock in fencepost_models::catalogue::LOCKS.iter() {
             let example = scenario.explanation_of(lock).and_then(|explanation| explanation.counterexample);
             let command = |example| {
                 command_line::counterexample(&Program::named("x"), &scenario, &[lock.name], &example)

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
-use fencepost::checker::analysis::Analysis;
-use fencepost::checker::finding::{Blame, ClientBug};
-use fencepost::checker::history::FenceMode;
-use fencepost::models::catalogue;
-use fencepost::models::harness::config::RunConfig;
-use fencepost::scenarios::{Row, Scenario, builtin, runner};
+use fencepost_checker::analysis::Analysis;
+use fencepost_checker::finding::{Blame, ClientBug};
+use fencepost_checker::history::FenceMode;
+use fencepost_models::catalogue;
+use fencepost_models::harness::config::RunConfig;
+use fencepost_scenarios::execution::runner;
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::{Row, Scenario};
 
 use crate::support::fencepost;
 

@@ -4,15 +4,15 @@
 
 use std::collections::BTreeMap;
 
-use fencepost::checker::history::{
+use fencepost_checker::history::{
     Belief, Block, By, Cease, CeaseReason, CheckDepth, Debit, DebitId, End, EndCause, Entry, Event, F,
     FenceMode, Header, Hold, JobId, Lock, LockId, Nemesis, NodeId, Op, OpId, Resource, ResourceId,
     RestartPolicy, RetryPolicy, SCHEMA, Tenure, TokenOrigin, Value, Worker, WorkerId, Write,
 };
-use fencepost::checker::{Analysis, Checker};
-use fencepost::models::base::rpc::Traced;
-use fencepost::models::resources::fence::fence;
-use fencepost::models::resources::ledger::{Ledger, Request, Response};
+use fencepost_checker::{Analysis, Checker};
+use fencepost_models::base::rpc::Traced;
+use fencepost_models::resources::fence::fence;
+use fencepost_models::resources::ledger::{Ledger, Request, Response};
 use serde::Deserialize;
 
 #[derive(Deserialize)]

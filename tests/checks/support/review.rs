@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use fencepost_reports::review::{Summary, advice};
 use fencepost_reports::terminal;
-use fencepost_scenarios::command_line::Program;
-pub use fencepost_scenarios::internal::Stage;
-use fencepost_scenarios::review::{Design, Review, exit};
-use fencepost_scenarios::runner::Options;
+pub use fencepost_scenarios::batch::review::Stage;
+use fencepost_scenarios::batch::review::{Design, Review, exit};
+use fencepost_scenarios::execution::runner::Options;
+use fencepost_scenarios::output::command_line::Program;
 use serde_json::Value;
 
 use super::{Ran, fencepost, scratch};

@@ -2,7 +2,6 @@
 
 /// An interval in which a running worker wanted a lock, and no running worker held it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Outage {
     /// The start, in nanoseconds of true time.
     pub from_ns: u64,

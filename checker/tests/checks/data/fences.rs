@@ -68,7 +68,7 @@ fn losing_unacknowledged_state_in_a_crash_is_no_violation() {
 
 #[test]
 fn a_response_after_a_crash_acknowledges_the_lost_token() {
-    use FenceMode::{Cas, Idempotency, ReadWrite, Write};
+    use fencepost_checker::history::FenceMode::{Cas, Idempotency, ReadWrite, Write};
     for (fence, bar, is_answered, line) in [
         (Write, None, true, Line::Broken),
         (ReadWrite, None, true, Line::Broken),

@@ -4,7 +4,7 @@
 //! stops leading. `Experiment::plan` uses this list instead of a lock's, and `script::election` has the
 //! steps.
 
-use fencepost_scenarios::audit::Check;
+use fencepost_scenarios::verdict::audit::Check;
 
 use super::request;
 use crate::audit::profile::{Profile, Target};

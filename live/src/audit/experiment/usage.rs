@@ -4,7 +4,7 @@
 //! all its threads, a stale thread's release deletes the lock of another. No request is faulted.
 //! `Experiment::plan` includes those that the adapter supports, and `script::usage` has the steps.
 
-use fencepost_scenarios::audit::Check;
+use fencepost_scenarios::verdict::audit::Check;
 
 use crate::audit::profile::Profile;
 

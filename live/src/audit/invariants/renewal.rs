@@ -6,7 +6,7 @@
 
 use std::time::Instant;
 
-use fencepost_scenarios::audit::Check;
+use fencepost_scenarios::verdict::audit::Check;
 
 use super::Judge;
 use crate::audit::finding::Finding;

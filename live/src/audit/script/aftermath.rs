@@ -6,7 +6,7 @@
 
 use std::time::{Duration, Instant};
 
-use fencepost_scenarios::audit::Check;
+use fencepost_scenarios::verdict::audit::Check;
 
 use crate::audit::finding::span;
 use crate::audit::log::{A, B, Caller, Log};

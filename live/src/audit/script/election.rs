@@ -18,7 +18,7 @@ mod terms;
 
 use std::time::{Duration, Instant};
 
-use fencepost_scenarios::audit::Check;
+use fencepost_scenarios::verdict::audit::Check;
 
 use super::aftermath::last_error;
 use super::faults::{FAN_OUT, arm, has_fault_fired, wait_for_fault};

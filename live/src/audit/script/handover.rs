@@ -6,7 +6,7 @@
 
 use std::time::{Duration, Instant};
 
-use fencepost_scenarios::audit::Check;
+use fencepost_scenarios::verdict::audit::Check;
 
 use super::aftermath::last_error;
 use crate::audit::finding::span;

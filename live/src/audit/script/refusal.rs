@@ -5,7 +5,7 @@
 
 use std::time::{Duration, Instant};
 
-use fencepost_scenarios::audit::Check;
+use fencepost_scenarios::verdict::audit::Check;
 
 use super::aftermath;
 use super::faults::FAN_OUT;

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fencepost_logs::internal::pattern;
+use fencepost_logs::pattern::pattern;
 
 use crate::job::record::Record;
 use crate::job::record::exchange::{Exchange, Server};

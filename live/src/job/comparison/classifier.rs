@@ -15,8 +15,9 @@
 
 mod cases;
 
-use fencepost_scenarios::internal::job::{Allowance, Difference, Harm, Job};
-use fencepost_scenarios::storage::Storage;
+use fencepost_scenarios::definition::job::{Allowance, Job};
+use fencepost_scenarios::definition::storage::Storage;
+use fencepost_scenarios::verdict::job::{Difference, Harm};
 
 use super::difference::{differences, excess};
 use super::leftovers::Leftovers;

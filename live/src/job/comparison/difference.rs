@@ -5,7 +5,7 @@
 //! of 980". Any other row is a difference in a count, such as "2 rows instead of 1". Each difference also
 //! gets a [`Harm`]: doubled, lost or just different.
 
-use fencepost_scenarios::internal::job::{Difference, Harm};
+use fencepost_scenarios::verdict::job::{Difference, Harm};
 
 use super::noise::VARIES;
 use crate::job::record::mask::SERIAL_ID;

@@ -126,7 +126,7 @@ impl Leftovers<'_> {
 
 #[cfg(test)]
 mod tests {
-    use fencepost_scenarios::internal::job::Job;
+    use fencepost_scenarios::definition::job::Job;
 
     use super::*;
     use crate::job::record::serial::{Order, SerialRun};
@@ -142,8 +142,8 @@ mod tests {
 
     #[test]
     fn a_repeated_or_missing_line_is_a_doubt_and_a_varying_or_new_one_is_not() {
-        use Ambiguity::{MissingFromFile, RepeatedAnswer, RepeatedInFile};
-        use WorkSplit::{Divided, Repeated, Undivided};
+        use crate::job::comparison::leftovers::Ambiguity::{MissingFromFile, RepeatedAnswer, RepeatedInFile};
+        use crate::job::comparison::leftovers::WorkSplit::{Divided, Repeated, Undivided};
         let file = || "a".to_owned();
         for (serial, trial, work_split, expected) in [
             (["a: 7,ann"; 2], "a: 7,ann; a: 7,ann", Undivided, Some(RepeatedInFile(file()))),

@@ -18,8 +18,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fencepost_logs::internal::pattern;
-use fencepost_scenarios::internal::job::{Difference, Harm};
+use fencepost_logs::pattern::pattern;
+use fencepost_scenarios::verdict::job::{Difference, Harm};
 
 use super::difference::{describe, difference_in};
 use crate::job::record::mask::{SERIAL_ID, without_times};

@@ -16,7 +16,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fencepost_logs::internal::pattern;
+use fencepost_logs::pattern::pattern;
 use regex::Captures;
 
 use crate::job::record::mask::pattern;

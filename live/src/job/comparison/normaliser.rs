@@ -18,8 +18,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use fencepost_logs::internal::pattern;
-use fencepost_scenarios::internal::job::{Difference, Job};
+use fencepost_logs::pattern::pattern;
+use fencepost_scenarios::definition::job::Job;
+use fencepost_scenarios::verdict::job::Difference;
 
 use super::difference::differences;
 use super::hold::Hold;

@@ -5,7 +5,7 @@
 //! of a lost update: A reads, B commits a write, and A overwrites. That makes a passing trial inconclusive,
 //! and not a failure, because the last write may be meant to win.
 
-use fencepost_logs::internal::pattern;
+use fencepost_logs::pattern::pattern;
 
 use super::lifetime::overwritten_lifetime;
 use super::noise::{VARIES, is_readable};

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use fencepost_scenarios::internal::job::Schedule;
+use fencepost_scenarios::definition::job::Schedule;
 
 use super::difference::{differences, excess};
 use super::hold::Hold;

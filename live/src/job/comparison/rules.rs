@@ -13,7 +13,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fencepost_scenarios::internal::job::Difference;
+use fencepost_scenarios::verdict::job::Difference;
 
 use super::arithmetic::{adds_one, adds_up, is_regrouped, last_drawn_id, without_numbers};
 use super::difference::excess;

@@ -15,9 +15,10 @@
 use std::cell::{LazyCell, RefCell};
 use std::collections::BTreeSet;
 
-use fencepost_logs::internal::pattern;
-use fencepost_scenarios::internal::job::{Difference, Job};
-use fencepost_scenarios::storage::Storage;
+use fencepost_logs::pattern::pattern;
+use fencepost_scenarios::definition::job::Job;
+use fencepost_scenarios::definition::storage::Storage;
+use fencepost_scenarios::verdict::job::Difference;
 use regex::{Captures, Regex};
 use serde_json::Value;
 

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use fencepost_scenarios::internal::job::Schedule;
+use fencepost_scenarios::definition::job::Schedule;
 
 use super::profile::Profile;
 use super::trace::Trace;

@@ -1,6 +1,7 @@
 //! The verdict on one trial: serializable, inconclusive or a violation.
 
-use fencepost_scenarios::internal::job::{Difference, Harm, is_query};
+use fencepost_scenarios::definition::job::is_query;
+use fencepost_scenarios::verdict::job::{Difference, Harm};
 
 use super::rules::Rule;
 use crate::job::record::exchange::words_of;

@@ -4,7 +4,7 @@
 //! `SELECT min(balance) >= 0 FROM accounts`. Any other is a shell command. The first failure is stored in the
 //! run's state, where the comparison finds it.
 
-use fencepost_scenarios::internal::job::is_query;
+use fencepost_scenarios::definition::job::is_query;
 
 use super::testbed::Testbed;
 use crate::Error;

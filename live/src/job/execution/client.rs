@@ -5,9 +5,10 @@
 use std::io::{Read, Write};
 use std::time::Duration;
 
-use fencepost_logs::internal::{Secrets, pattern};
-use fencepost_scenarios::internal::job::Trigger;
-use fencepost_scenarios::internal::shorten;
+use fencepost_logs::pattern::pattern;
+use fencepost_logs::secrets::Secrets;
+use fencepost_scenarios::definition::job::Trigger;
+use fencepost_scenarios::syntax::escape::shorten;
 
 use crate::job::record::Ending;
 use crate::proxy::connect;

@@ -6,7 +6,7 @@
 use std::process::Command;
 use std::sync::Arc;
 
-use fencepost_scenarios::internal::job::Trigger;
+use fencepost_scenarios::definition::job::Trigger;
 
 use super::client::send_request;
 use crate::job::guard::Guard;

@@ -15,8 +15,8 @@ use std::sync::{Condvar, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use fencepost_logs::internal::Secrets;
-use fencepost_scenarios::internal::job::Condition;
+use fencepost_logs::secrets::Secrets;
+use fencepost_scenarios::definition::job::Condition;
 
 use super::testbed::copy::Blueprint;
 use super::testbed::{Pace, Testbed};

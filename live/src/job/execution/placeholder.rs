@@ -12,8 +12,8 @@
 
 use std::collections::BTreeMap;
 
-use fencepost_logs::internal::pattern;
-use fencepost_scenarios::internal::job::{Job, Preparation, Setting, Trigger, fill_placeholders};
+use fencepost_logs::pattern::pattern;
+use fencepost_scenarios::definition::job::{Job, Preparation, Setting, Trigger, fill_placeholders};
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 

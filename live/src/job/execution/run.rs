@@ -13,8 +13,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use fencepost_logs::internal::pattern;
-use fencepost_scenarios::internal::shorten;
+use fencepost_logs::pattern::pattern;
+use fencepost_scenarios::syntax::escape::shorten;
 
 use super::check::failed_check;
 use super::client::{ending_of, excerpt_of};

@@ -17,8 +17,9 @@ use std::rc::Rc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use fencepost_logs::internal::Secrets;
-use fencepost_scenarios::internal::job::{Actor, Job, Trigger};
+use fencepost_logs::secrets::Secrets;
+use fencepost_scenarios::definition::job::{Job, Trigger};
+use fencepost_scenarios::verdict::contact::Actor;
 
 use super::instance::Host;
 use super::placeholder::Identity;

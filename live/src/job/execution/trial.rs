@@ -16,7 +16,7 @@
 
 use std::time::{Duration, Instant};
 
-use fencepost_scenarios::internal::job::{Condition, Schedule, Switches};
+use fencepost_scenarios::definition::job::{Condition, Schedule, Switches};
 
 use super::run::{Halt, Run, STUCK_AFTER, Until};
 use super::testbed::Testbed;

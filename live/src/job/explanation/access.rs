@@ -15,7 +15,7 @@ mod sql;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fencepost_logs::internal::pattern;
+use fencepost_logs::pattern::pattern;
 
 use self::sql::sql_accesses;
 use crate::job::comparison::profile::Profile;

@@ -19,7 +19,8 @@ pub(crate) mod description;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use fencepost_scenarios::internal::job::{Anomaly, Difference};
+use fencepost_scenarios::verdict::fix::Anomaly;
+use fencepost_scenarios::verdict::job::Difference;
 
 use super::access::{DataAccess, Term, Verb, accesses_of};
 use super::staleness::StaleAnswer;

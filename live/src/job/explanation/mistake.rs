@@ -5,8 +5,9 @@
 //! report chooses its advice by the result. It never changes a verdict, so a test that lacks evidence names
 //! nothing.
 
-use fencepost_scenarios::internal::job::{Condition, Difference, Harm, Mistake, Schedule};
-use fencepost_scenarios::storage::Storage;
+use fencepost_scenarios::definition::job::{Condition, Schedule};
+use fencepost_scenarios::definition::storage::Storage;
+use fencepost_scenarios::verdict::job::{Difference, Harm, Mistake};
 
 use super::access::Verb;
 use super::cycle::{History, Race};

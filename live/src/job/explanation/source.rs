@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::{env, fs};
 
-use fencepost_scenarios::internal::job::Location;
+use fencepost_scenarios::verdict::job::Location;
 
 use self::origin::{Origin, Origins};
 use crate::job::record::Record;

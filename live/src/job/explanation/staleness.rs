@@ -10,7 +10,7 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::internal::job::StaleValue;
+use fencepost_scenarios::verdict::job::StaleValue;
 
 use super::access::Verb;
 use super::cycle::{History, Operation};

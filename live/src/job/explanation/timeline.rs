@@ -8,8 +8,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use fencepost_scenarios::internal::job::{Event, EventKind};
-use fencepost_scenarios::quantity::written_duration;
+use fencepost_scenarios::syntax::quantity::written_duration;
+use fencepost_scenarios::verdict::job::{Event, EventKind};
 
 use super::Evidence;
 use super::cycle::Basis;

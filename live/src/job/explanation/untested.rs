@@ -5,8 +5,9 @@
 //! without a lease. "Inconclusive" says that it may arise but the audit could not cause it, as when a lock
 //! stores its deadline as `Sun, 01 Mar 2026 12:00:00 GMT`. That must not look like a pass.
 
-use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{Condition, ConditionResult, Job, Setting};
+use fencepost_scenarios::definition::job::{Condition, Job, Setting};
+use fencepost_scenarios::verdict::audit::Status;
+use fencepost_scenarios::verdict::job::ConditionResult;
 
 use super::wording::flags_for;
 use crate::job::comparison::hold::Hold;

@@ -6,8 +6,10 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::internal::job::{Difference, Setting, arguments};
-use fencepost_scenarios::internal::quoted;
+use fencepost_scenarios::definition::job::Setting;
+use fencepost_scenarios::file::job::arguments;
+use fencepost_scenarios::syntax::shell::quoted;
+use fencepost_scenarios::verdict::job::Difference;
 
 use crate::job::comparison::rules::Rule;
 use crate::job::comparison::selection::{exact_file, exact_name_of, exact_place_of};

@@ -1,8 +1,10 @@
 //! Turns the audits of a patched job into the status of its fix, and the sentences that support that.
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{Allowance, Condition, ConditionResult, FixStatus, JobAudit};
+use fencepost_scenarios::definition::job::{Allowance, Condition};
+use fencepost_scenarios::verdict::audit::Status;
+use fencepost_scenarios::verdict::fix::FixStatus;
+use fencepost_scenarios::verdict::job::{ConditionResult, JobAudit};
 
 use super::candidates::repeats_only;
 use super::second_item::SecondItem;

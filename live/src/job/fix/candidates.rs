@@ -14,8 +14,10 @@
 //! For example, if both instances run `SELECT balance FROM accounts` and then overwrite the balance on the
 //! same connection, the candidates are 2, 4, 5 and 6.
 
-use fencepost_scenarios::internal::job::{Anomaly, Condition, Difference, Finding, Fix, Harm, Job, Mistake};
-use fencepost_scenarios::storage::Storage;
+use fencepost_scenarios::definition::job::{Condition, Job};
+use fencepost_scenarios::definition::storage::Storage;
+use fencepost_scenarios::verdict::fix::{Anomaly, Fix};
+use fencepost_scenarios::verdict::job::{Difference, Finding, Harm, Mistake};
 
 use super::constraint::constraint_for;
 use super::section::CriticalSection;

@@ -15,7 +15,8 @@
 //!         EXCLUDE USING gist (room WITH =, tsrange(starts, ends) WITH &&)
 //! ```
 
-use fencepost_scenarios::internal::job::{Anomaly, Job};
+use fencepost_scenarios::definition::job::Job;
+use fencepost_scenarios::verdict::fix::Anomaly;
 
 use super::candidates::Candidate;
 use crate::job::explanation::access::{DataAccess, Term};

@@ -4,7 +4,7 @@
 //! therefore seems to fix it. If a query that could return several rows has returned one, that row is copied
 //! under a new key. The copy counts as a work item if one run then changes more data.
 
-use fencepost_scenarios::internal::job::Difference;
+use fencepost_scenarios::verdict::job::Difference;
 
 use crate::Error;
 use crate::job::execution::testbed::Testbed;

@@ -13,8 +13,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fencepost_logs::internal::{Secrets, pattern};
-use fencepost_scenarios::internal::job::{Anomaly, Location};
+use fencepost_logs::pattern::pattern;
+use fencepost_logs::secrets::Secrets;
+use fencepost_scenarios::verdict::fix::Anomaly;
+use fencepost_scenarios::verdict::job::Location;
 
 use super::candidates::Candidate;
 use crate::job::explanation::access::{Term, Verb};

@@ -5,8 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::internal::job::{Contact, Obstacle, advice_on_write};
-use fencepost_scenarios::internal::quoted;
+use fencepost_scenarios::syntax::shell::quoted;
+use fencepost_scenarios::verdict::contact::Contact;
+use fencepost_scenarios::verdict::job::{Obstacle, advice_on_write};
 
 use super::settings::Source;
 use super::targets::{Database, Target};

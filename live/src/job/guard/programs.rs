@@ -7,8 +7,8 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use fencepost_logs::internal::pattern;
-use fencepost_scenarios::internal::job::Job;
+use fencepost_logs::pattern::pattern;
+use fencepost_scenarios::definition::job::Job;
 
 use crate::process::search_path;
 

@@ -14,7 +14,10 @@ use std::fs;
 use std::net::{IpAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 
-use fencepost_scenarios::internal::job::{Access, Actor, AddressPattern, Contact, Job, Obstacle};
+use fencepost_scenarios::definition::address::AddressPattern;
+use fencepost_scenarios::definition::job::Job;
+use fencepost_scenarios::verdict::contact::{Access, Actor, Contact};
+use fencepost_scenarios::verdict::job::Obstacle;
 
 use super::lookups::Lookups;
 use super::obstacles;

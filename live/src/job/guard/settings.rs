@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use fencepost_scenarios::internal::job::Job;
+use fencepost_scenarios::definition::job::Job;
 
 use super::view::without_views;
 use crate::intercept::sockets::program;

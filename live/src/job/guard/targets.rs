@@ -13,8 +13,9 @@
 use std::fmt;
 use std::net::IpAddr;
 
-use fencepost_logs::internal::{RawUrl, pattern};
-use fencepost_scenarios::internal::job::AddressPattern;
+use fencepost_logs::pattern::pattern;
+use fencepost_logs::secrets::RawUrl;
+use fencepost_scenarios::definition::address::AddressPattern;
 
 use super::settings::{Setting, Settings, Source};
 use crate::intercept::Address;

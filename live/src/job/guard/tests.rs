@@ -1,6 +1,7 @@
 //! Tests how the guard reads settings and classifies addresses. Nothing here opens a connection.
 
-use fencepost_scenarios::internal::job::{Actor, Job};
+use fencepost_scenarios::definition::job::Job;
+use fencepost_scenarios::verdict::contact::Actor;
 
 use super::rules::{CONTACTS_MAX, Rules};
 use super::settings::{Settings, Source, lacks_variable};

@@ -6,8 +6,8 @@ use std::process::Command;
 use std::sync::Arc;
 use std::{env, io};
 
-use fencepost_logs::internal::pattern;
-use fencepost_scenarios::internal::job::Job;
+use fencepost_logs::pattern::pattern;
+use fencepost_scenarios::definition::job::Job;
 
 use super::Guard;
 use super::view::{self, LineVisitor, Node, View};

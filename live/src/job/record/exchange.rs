@@ -15,9 +15,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use fencepost_logs::internal::pattern;
-use fencepost_scenarios::internal::shorten;
-use fencepost_scenarios::storage::Storage;
+use fencepost_logs::pattern::pattern;
+use fencepost_scenarios::definition::storage::Storage;
+use fencepost_scenarios::syntax::escape::shorten;
 use serde::{Deserialize, Serialize};
 
 use super::mask::{Mask, pattern};

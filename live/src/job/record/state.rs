@@ -13,7 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use fencepost_logs::internal::Secrets;
+use fencepost_logs::secrets::Secrets;
 use serde::{Deserialize, Serialize};
 
 use super::exchange::{Server, words_of};

@@ -6,8 +6,9 @@ use std::fs::{self, File};
 use std::io::Read;
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{ConditionResult, JobAudit, Schedule, Setting};
+use fencepost_scenarios::definition::job::{Schedule, Setting};
+use fencepost_scenarios::verdict::audit::Status;
+use fencepost_scenarios::verdict::job::{ConditionResult, JobAudit};
 use flate2::read::GzDecoder;
 
 use super::Recording;

@@ -12,7 +12,7 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_logs::internal::pattern;
+use fencepost_logs::pattern::pattern;
 
 use crate::job::comparison::normaliser::Normaliser;
 use crate::job::comparison::stale_read::SharedRead;

@@ -9,8 +9,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fencepost_scenarios::internal::job::{Job, Obstacle, Schedule, Setting};
-use fencepost_scenarios::internal::quoted;
+use fencepost_scenarios::definition::job::{Job, Schedule, Setting};
+use fencepost_scenarios::syntax::shell::quoted;
+use fencepost_scenarios::verdict::job::Obstacle;
 
 use super::later_runs::unraced_place;
 use super::plan::{Stage, stages};

@@ -3,8 +3,9 @@
 //! A crash also limits what `order` has shown: if B fails in every schedule before it reaches its work, no race
 //! was tested.
 
-use fencepost_scenarios::audit::Status;
-use fencepost_scenarios::internal::job::{Condition, ConditionResult, Finding, JobAudit, Schedule, Switches};
+use fencepost_scenarios::definition::job::{Condition, Schedule, Switches};
+use fencepost_scenarios::verdict::audit::Status;
+use fencepost_scenarios::verdict::job::{ConditionResult, Finding, JobAudit};
 
 use super::{FailedRun, Search};
 use crate::job::comparison::crash::crash_of;

@@ -7,7 +7,8 @@
 
 use std::time::Duration;
 
-use fencepost_scenarios::internal::job::{Condition, Difference, Finding, Harm, Setting};
+use fencepost_scenarios::definition::job::{Condition, Setting};
+use fencepost_scenarios::verdict::job::{Difference, Finding, Harm};
 
 use super::{FailedRun, Scope, Search};
 use crate::job::comparison::crash::crash_of;

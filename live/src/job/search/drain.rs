@@ -11,7 +11,8 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::internal::job::{Condition, Finding, Harm, Schedule, Switches};
+use fencepost_scenarios::definition::job::{Condition, Schedule, Switches};
+use fencepost_scenarios::verdict::job::{Finding, Harm};
 
 use super::Search;
 use crate::job::comparison::trace::Trace;

@@ -4,7 +4,7 @@
 //! The search itself stays sequential, and takes a result only for exactly the experiment that it needs. A
 //! wrong guess therefore wastes a run, and cannot change the verdict.
 
-use fencepost_scenarios::internal::job::{Condition, Schedule};
+use fencepost_scenarios::definition::job::{Condition, Schedule};
 
 use super::Search;
 use super::pruning::preceding;

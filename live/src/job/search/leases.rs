@@ -13,7 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use fencepost_scenarios::internal::job::{Condition, Schedule};
+use fencepost_scenarios::definition::job::{Condition, Schedule};
 
 use super::{Scope, Search};
 use crate::job::comparison::expiry::Expiry;

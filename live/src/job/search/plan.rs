@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fencepost_scenarios::internal::job::{Condition, Job, Schedule};
+use fencepost_scenarios::definition::job::{Condition, Job, Schedule};
 
 use super::later_runs::has_later_path;
 use crate::job::comparison::hold::Hold;

@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fencepost_scenarios::internal::job::{Condition, Schedule, Switches};
+use fencepost_scenarios::definition::job::{Condition, Schedule, Switches};
 
 use super::Search;
 use super::leases::advances_of;

@@ -17,7 +17,7 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::internal::job::{Schedule, Switches};
+use fencepost_scenarios::definition::job::{Schedule, Switches};
 use fencepost_sim::{RngDomain, RngStream};
 
 use super::KnownFootprint;

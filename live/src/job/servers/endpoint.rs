@@ -21,7 +21,7 @@ use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 
-use fencepost_scenarios::internal::job::CannedResponse;
+use fencepost_scenarios::definition::job::CannedResponse;
 use serde_json::Value;
 
 use crate::process::{background, lock};

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use fencepost_logs::internal::pattern;
+use fencepost_logs::pattern::pattern;
 
 use super::endpoint::Calls;
 use super::handshake::{HandshakeWatcher, Handshakes};

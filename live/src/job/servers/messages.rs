@@ -9,7 +9,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use fencepost_logs::internal::pattern;
+use fencepost_logs::pattern::pattern;
 
 use crate::wire::connect;
 

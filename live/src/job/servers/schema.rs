@@ -11,9 +11,9 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use fencepost_logs::Source;
-use fencepost_logs::internal::pattern;
-use fencepost_scenarios::internal::job::Job;
-use fencepost_scenarios::storage::Storage;
+use fencepost_logs::pattern::pattern;
+use fencepost_scenarios::definition::job::Job;
+use fencepost_scenarios::definition::storage::Storage;
 
 use self::dump::DumpAdapter;
 use crate::process::{Context, Error, Result};

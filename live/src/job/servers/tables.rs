@@ -24,7 +24,7 @@ mod watch;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use fencepost_logs::internal::Secrets;
+use fencepost_logs::secrets::Secrets;
 
 use super::messages::Message;
 use super::schema::Schema;

@@ -7,8 +7,8 @@
 
 use std::process::Command;
 
-use fencepost_scenarios::internal::job::Job;
-use fencepost_scenarios::storage::Storage;
+use fencepost_scenarios::definition::job::Job;
+use fencepost_scenarios::definition::storage::Storage;
 
 use super::{DATABASE_NODE, REDIS_NODE};
 use crate::process::Result;

@@ -1,7 +1,7 @@
 //! The behaviour of a real MySQL that the models predict.
 
-use fencepost_scenarios::runner::{Options, run_scenario};
-use fencepost_scenarios::selection::Selection;
+use fencepost_scenarios::definition::selection::Selection;
+use fencepost_scenarios::execution::runner::{Options, run_scenario};
 
 use super::{eventually, scenario};
 use crate::process::START_TIMEOUT;

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use fencepost_logs::internal::pattern;
+use fencepost_logs::pattern::pattern;
 
 use super::Dialect;
 use super::token::{Token, next_token};

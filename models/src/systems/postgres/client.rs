@@ -6,7 +6,7 @@
 mod access;
 mod kept;
 mod lease;
-mod profile;
+pub(crate) mod profile;
 mod variants;
 
 use std::time::Duration;

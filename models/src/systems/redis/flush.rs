@@ -6,7 +6,7 @@
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use fencepost_sim::internal::system_fault::{self, Firing, SystemKind};
+use fencepost_sim::system_fault::{self, Firing, SystemKind};
 use fencepost_sim::{NodeId, World};
 
 use crate::base::signal::Signal;

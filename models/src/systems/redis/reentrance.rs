@@ -54,7 +54,7 @@ fn count_of(found: &str, value: &str) -> Option<i64> {
 mod tests {
     use super::super::{Command, Script};
     use super::*;
-    use Reentrance::{Enter, Leave, Stay};
+    use crate::systems::redis::reentrance::Reentrance::{Enter, Leave, Stay};
 
     fn responses(steps: &[(i64, Reentrance, &str)]) -> Vec<Reply> {
         let mut keys = Keyspace::default();

@@ -35,7 +35,8 @@ const STALE: &str = "redis-sentinel-stale";
 const SERVER_COUNT: u32 = 3;
 const SENTINEL_COUNT: u32 = 3;
 
-pub(crate) const DOWN_AFTER: Setting = Setting::duration(
+/// The time after which Sentinel takes a primary for dead.
+pub const DOWN_AFTER: Setting = Setting::duration(
     "sentinel_down_after",
     Duration::from_secs(30),
     "time without a response before Sentinel marks a server down (down-after-milliseconds)",

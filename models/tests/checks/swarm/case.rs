@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
 use fencepost_models::catalogue;
+use fencepost_models::harness::behaviour::DATA;
 use fencepost_models::harness::config::{Reseed, RunConfig};
-use fencepost_models::internal::DATA;
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 use serde::{Deserialize, Serialize};
 

@@ -6,14 +6,14 @@ use std::time::Duration;
 use fencepost_checker::analysis::Line;
 use fencepost_checker::finding::{Blame, Finding, ResourceFault};
 use fencepost_checker::history::{Entry, Event, F, Nemesis, Op, RestartPolicy, RetryPolicy, WorkerId};
-use fencepost_checker::internal::proof::Facts;
+use fencepost_checker::proof::Facts;
 use fencepost_checker::{Analysis, analyse, linearizability};
 use fencepost_models::base::policy::{Reconnect, Resends};
 use fencepost_models::base::rpc::NoReply;
+use fencepost_models::catalogue::facts::{ServerFaults, facts};
 use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{RunOutput, run};
-use fencepost_models::internal::{ServerFaults, facts};
 use fencepost_sim::RunEnd;
 use fencepost_sim::fault::{FaultKind, Target};
 

@@ -1,12 +1,12 @@
 //! The choice of the simulated lock that is nearest to an audited client.
 
 use fencepost_models::catalogue;
-use fencepost_scenarios::audit::Audit;
-use fencepost_scenarios::audit::Check::{
-    self, AcquireOwner, Expiry, LateGrant, MinorityDown, OwnKey, ReleaseOwner, RenewLost, RenewOwner,
-    RenewalRetry, RenewalStops, ScriptFlush, TokenOrder,
+use fencepost_scenarios::definition::server::AuditServer;
+use fencepost_scenarios::verdict::audit::Check::{
+    AcquireOwner, Expiry, LateGrant, MinorityDown, OwnKey, ReleaseOwner, RenewLost, RenewOwner, RenewalRetry,
+    RenewalStops, ScriptFlush, TokenOrder,
 };
-use fencepost_scenarios::internal::AuditServer;
+use fencepost_scenarios::verdict::audit::{Audit, Check};
 
 use super::has_failed;
 

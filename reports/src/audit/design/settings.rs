@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use fencepost_models::catalogue::behaviour::{has_lease, has_own_retry_delay};
 use fencepost_models::client::profile::Lifetime;
-use fencepost_scenarios::audit::{Audit, Behaviour, Check, LossDetection, Status};
-use fencepost_scenarios::quantity::written_duration;
-use fencepost_scenarios::review::Design;
+use fencepost_scenarios::batch::review::Design;
+use fencepost_scenarios::syntax::quantity::written_duration;
+use fencepost_scenarios::verdict::audit::{Audit, Behaviour, Check, LossDetection, Status};
 
 use super::{Model, status};
 use crate::audit::measured::time;

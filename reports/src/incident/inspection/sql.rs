@@ -2,7 +2,7 @@
 
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::client::profile::Lifetime;
-use fencepost_scenarios::internal::incident::LockState::{Expiring, Free, Permanent, Renewed};
+use fencepost_scenarios::failure::question::LockState::{Expiring, Free, Permanent, Renewed};
 
 use super::{Inspection, Recovery};
 

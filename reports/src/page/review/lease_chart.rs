@@ -1,6 +1,6 @@
 //! Plots the double holders per day against the outage after a crash, with one point per lease.
 
-use fencepost_scenarios::review::{Design, Exposure, LeaseRisk};
+use fencepost_scenarios::batch::review::{Design, Exposure, LeaseRisk};
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 

@@ -7,8 +7,8 @@ use fencepost_checker::finding::{ClientBug, FindingKind, ResourceFault, ServiceF
 use fencepost_checker::history::EndCause;
 use fencepost_models::base::policy::OwnerScope;
 use fencepost_models::workload::Words;
-use fencepost_scenarios::audit::Check;
-use fencepost_scenarios::internal::Failure;
+use fencepost_scenarios::failure::Failure;
+use fencepost_scenarios::verdict::audit::Check;
 
 use crate::story::plot::Plot;
 

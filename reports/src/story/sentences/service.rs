@@ -4,7 +4,7 @@
 //! where it acts on its own, or where its view and the client's differ.
 
 use fencepost_checker::history::{Authority, Block, By, End, EndCause, Entry, Event, Hold, NodeId, Tenure};
-use fencepost_models::internal::Note;
+use fencepost_models::recording::notes::Note;
 use fencepost_scenarios::verdict::{Blocker, Keeper, Lapse};
 
 use crate::story::Emphasis;

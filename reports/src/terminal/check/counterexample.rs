@@ -10,7 +10,7 @@ use fencepost_linear::lease::Grant;
 use fencepost_linear::monitor::{Violation, ViolationKind};
 use fencepost_linear::operation::Operation;
 use fencepost_logs::Labels;
-use fencepost_scenarios::quantity::written_duration;
+use fencepost_scenarios::syntax::quantity::written_duration;
 
 use super::omitted;
 use crate::document::Block;

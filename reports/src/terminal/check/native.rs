@@ -6,8 +6,8 @@ use fencepost_checker::history::{Entry, Event, F, Header, Hold, Op};
 use fencepost_checker::linearizability::{self, Verdict};
 use fencepost_checker::{Analysis, Finding};
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::internal::exit_of_history;
-use fencepost_scenarios::measurement::is_measured;
+use fencepost_scenarios::definition::measurement::is_measured;
+use fencepost_scenarios::verdict::run::exit_of_history;
 
 use super::{View, counted};
 use crate::document::Block;

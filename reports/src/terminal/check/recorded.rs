@@ -9,10 +9,12 @@ use std::ops::RangeInclusive;
 use fencepost_linear::event::{Kind, Name};
 use fencepost_linear::judge::{Judgement, Verdict};
 use fencepost_linear::operation::Moment;
-use fencepost_logs::internal::{Phase, Skipped, fails_on_double_holders, skipped, timing};
+use fencepost_logs::check::report::{fails_on_double_holders, skipped};
+use fencepost_logs::check::timing::{Phase, timing};
+use fencepost_logs::skipped::Skipped;
 use fencepost_logs::{Holders, Labels, Overlap, Report, Status};
-use fencepost_scenarios::command_line::Program;
-use fencepost_scenarios::quantity;
+use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::quantity;
 
 use super::{View, counted, explanation, model, omitted, resolve, size};
 use crate::document::Block;

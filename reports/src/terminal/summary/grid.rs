@@ -11,8 +11,8 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::workload::WorkloadInfo;
-use fencepost_scenarios::expectation::{Count, Party};
-use fencepost_scenarios::internal::fence_label;
+use fencepost_scenarios::definition::expectation::{Count, Party};
+use fencepost_scenarios::syntax::fence_names::fence_label;
 use fencepost_scenarios::verdict::{Claim, Verdicts};
 use fencepost_scenarios::{Results, RowResult, Verdict};
 

@@ -1,7 +1,7 @@
 //! The table that compares the rates of anomalies on real servers with those that the model predicts.
 
-use fencepost_scenarios::internal::label_of_fence;
-use fencepost_scenarios::measurement::{Comparison, Rate};
+use fencepost_scenarios::definition::measurement::{Comparison, Rate};
+use fencepost_scenarios::syntax::fence_names::label_of_fence;
 
 use crate::document::{Block, Column, Grid};
 use crate::signal::{Label, Signal};
@@ -45,8 +45,9 @@ pub(super) fn table(comparisons: &[Comparison]) -> Vec<Block> {
 
 #[cfg(test)]
 mod tests {
-    use fencepost_scenarios::selection::Selection;
-    use fencepost_scenarios::{builtin, runner};
+    use fencepost_scenarios::definition::selection::Selection;
+    use fencepost_scenarios::execution::runner;
+    use fencepost_scenarios::file::builtin;
 
     use super::*;
     use crate::render::terminal::render;

@@ -1,9 +1,9 @@
 //! The part of the verbose summary that says what was run: a scenario's description, parameters and faults.
 
-use fencepost_scenarios::fault::strike::can_strike;
-use fencepost_scenarios::fault::telling::in_words;
-use fencepost_scenarios::fault::{Template, is_again};
-use fencepost_scenarios::parameters::{Origin, Parameter, Parameters};
+use fencepost_scenarios::definition::fault::strike::can_strike;
+use fencepost_scenarios::definition::fault::telling::in_words;
+use fencepost_scenarios::definition::fault::{Template, is_again};
+use fencepost_scenarios::definition::parameters::{Origin, Parameter, Parameters};
 use fencepost_scenarios::{Results, RowResult, Scenario};
 
 use crate::document::Block;

@@ -2,11 +2,12 @@
 //! of a lock in one line for each value.
 
 use fencepost_models::workload::WorkloadInfo;
-use fencepost_scenarios::expectation::Count;
-use fencepost_scenarios::internal::fence_label;
-use fencepost_scenarios::vary::Vary;
+use fencepost_scenarios::definition::expectation::Count;
+use fencepost_scenarios::file::vary::Vary;
+use fencepost_scenarios::output::command_line;
+use fencepost_scenarios::syntax::fence_names::fence_label;
 use fencepost_scenarios::verdict::{Claim, LockVerdict, Verdicts};
-use fencepost_scenarios::{RowResult, Scenario, Verdict, command_line};
+use fencepost_scenarios::{RowResult, Scenario, Verdict};
 
 use super::Point;
 use crate::document::{Block, Row};

@@ -2,7 +2,7 @@
 //! *phase*) of the runs at one pair of values.
 
 use fencepost_scenarios::Results;
-use fencepost_scenarios::sweep::Sweep;
+use fencepost_scenarios::file::sweep::Sweep;
 use fencepost_scenarios::verdict::Phase;
 
 use crate::document::{Block, Row};

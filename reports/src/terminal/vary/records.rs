@@ -1,7 +1,7 @@
 //! Writes the results of a parameter sweep (`scenario --vary`) as CSV.
 
-use fencepost_scenarios::expectation::{Count, Measure};
-use fencepost_scenarios::vary::Vary;
+use fencepost_scenarios::definition::expectation::{Count, Measure};
+use fencepost_scenarios::file::vary::Vary;
 use fencepost_scenarios::verdict::{Basis, Verdicts};
 use fencepost_scenarios::{Results, RowResult, fence_name};
 

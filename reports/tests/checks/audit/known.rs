@@ -1,6 +1,6 @@
 //! A card distinguishes a library's bug from its documented limit, and labels nothing else.
 
-use fencepost_scenarios::audit::Check::{Exclusion, Expiry, Recovery, ReleaseOwner, Threads};
+use fencepost_scenarios::verdict::audit::Check::{Exclusion, Expiry, Recovery, ReleaseOwner, Threads};
 use serde_json::json;
 
 use super::*;

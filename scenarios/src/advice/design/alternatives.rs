@@ -7,13 +7,12 @@
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_models::internal::advice::Hazard;
+use fencepost_models::harness::advice::Hazard;
 use fencepost_models::workload::Harm;
 
 use super::{IDLE_NS, SECOND, duration};
 use crate::advice::safeguards::separate_data;
-use crate::definition::design::Test;
-use crate::definition::design::server_of;
+use crate::definition::design::{Test, server_of};
 use crate::file::change::Change;
 use crate::verdict::design::{Evidence, Outage};
 

@@ -8,7 +8,6 @@ use fencepost_models::client::lock::ClientMisuse;
 
 /// The cause of a finding or a stall, in as much detail as its remedy needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Cause {
     /// The checker's blame, to which the diagnosis adds nothing.
     Blamed(Blame),

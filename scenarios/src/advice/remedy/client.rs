@@ -13,10 +13,11 @@ use fencepost_checker::history::{
 use fencepost_checker::{Chronicle, Finding};
 use fencepost_models::base::policy::OwnerScope;
 use fencepost_models::catalogue;
+use fencepost_models::catalogue::roles::NodeRole;
 use fencepost_models::client::lock::ClientMisuse;
-use fencepost_models::internal::advice::Hazard;
-use fencepost_models::internal::{NodeRole, Note};
-use fencepost_models::prelude::{Lifetime, Profile};
+use fencepost_models::client::profile::{Lifetime, Profile};
+use fencepost_models::harness::advice::Hazard;
+use fencepost_models::recording::notes::Note;
 use fencepost_models::workload::Pace;
 
 use super::{Cause, Diagnosis, corrected, fences, repaired_fence};

@@ -10,10 +10,11 @@ use std::cell::LazyCell;
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Assumption, ResourceFault, ServiceFault};
 use fencepost_checker::history::{EndCause, Event, FenceMode, Nemesis, NodeId};
+use fencepost_models::catalogue::roles::NodeRole;
 use fencepost_models::catalogue::{self, Library};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_models::internal::advice::Hazard;
-use fencepost_models::internal::{NodeRole, Note, Notes};
+use fencepost_models::harness::advice::Hazard;
+use fencepost_models::recording::notes::{Note, Notes};
 
 use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
 use crate::advice::safeguards::separate_data;

@@ -19,8 +19,8 @@ use fencepost_checker::chronicle::GrantFate;
 use fencepost_checker::history::{CeaseReason, Event, F, FenceMode, Nemesis, NodeId};
 use fencepost_models::base::policy::Timeout;
 use fencepost_models::catalogue::behaviour::RENEW_EVERY;
-use fencepost_models::internal::Note;
-use fencepost_models::internal::advice::Hazard;
+use fencepost_models::harness::advice::Hazard;
+use fencepost_models::recording::notes::Note;
 use fencepost_sim::fault::{Fault, FaultKind};
 
 use super::{Cause, Diagnosis, client, corrected};

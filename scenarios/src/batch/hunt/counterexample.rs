@@ -22,7 +22,6 @@ use crate::verdict::judge;
 
 /// A scenario that reproduces a finding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Counterexample {
     /// Whether it was reduced. An interruption leaves it as it was found.
     pub shrunk: bool,

@@ -3,8 +3,8 @@
 //! A *form* is a kind with everything but its durations chosen, such as a backward clock step or a cut towards one
 //! server. The hunt chooses a form and a size separately, and [`sized`] derives all durations from that size.
 
+use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target};
-use fencepost_sim::internal::Action;
 
 use super::trial::MS;
 use crate::definition::fault::kinds::{FaultKindInfo, SHAPES};

@@ -11,7 +11,6 @@ use crate::syntax::nearest::did_you_mean;
 
 /// An extension of the default fault model. Each can lose data under any lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Allowance {
     /// An `fsync` may lie, or fail and drop its writes.
     LyingDisks,

@@ -5,7 +5,7 @@ use fencepost_checker::analysis::Promise;
 use fencepost_checker::finding::{Blame, ClientBug};
 use fencepost_checker::history::{EndCause, Entry, Event, F, Nemesis, OpId};
 
-use crate::audit::Check;
+use crate::verdict::audit::Check;
 use crate::verdict::{is_late_grant, is_retaken, operation_kind};
 
 /// Returns the check that a finding fails, if `audit` has one.

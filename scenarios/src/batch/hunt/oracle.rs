@@ -26,7 +26,6 @@ pub(crate) type Stop = Option<&'static AtomicBool>;
 /// A property that a hunt tries to violate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Property {
     /// No debit is lost, doubled or invented.
     Data,

@@ -19,7 +19,6 @@ pub const SCHEMA: &str = "fencepost.hunt/1";
 /// The length of a search. Shrinking comes on top.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Budget {
     /// This many trials, over all shards together. A trial is one run, and a few variations after a near miss.
     Trials(u64),
@@ -29,7 +28,6 @@ pub enum Budget {
 
 /// The findings and coverage of a hunt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Report {
     pub(super) schema: String,
     pub(super) version: String,
@@ -57,7 +55,6 @@ pub struct Report {
 
 /// The subject and fault model of a hunt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Settings {
     /// The lock or library.
     pub lock: String,
@@ -86,7 +83,6 @@ pub struct Settings {
 
 /// The extent of a search. A run is *judged* if a fault fired and the run could have shown a violation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Coverage {
     /// The number of trials.
     pub trials: u64,
@@ -112,7 +108,6 @@ pub struct Coverage {
 
 /// The runs that share an anomaly, a root cause and a nature.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Finding {
     /// The anomaly, such as `lost debit`.
     pub anomaly: String,

@@ -5,9 +5,9 @@
 //! first, and the queues are interleaved by their weights.
 
 use fencepost_models::base::aims::EVERYBODY;
-use fencepost_models::internal::targets::{WAITER, WORK};
+use fencepost_models::catalogue::targets::{WAITER, WORK};
+use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
-use fencepost_sim::internal::Action;
 use fencepost_sim::{RngDomain, RngStream};
 
 use super::effect;

@@ -4,9 +4,9 @@ use std::ops::{Index, IndexMut, RangeInclusive};
 use std::time::Duration;
 
 use fencepost_models::base::aims::is_message_event;
+use fencepost_models::catalogue::roles::client_number;
+use fencepost_models::catalogue::targets::GRANT;
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::internal::client_number;
-use fencepost_models::internal::targets::GRANT;
 use fencepost_sim::fault::{Fault, Target, Trigger};
 
 use crate::syntax::quantity::{Kind, Span};

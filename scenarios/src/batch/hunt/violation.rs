@@ -8,10 +8,10 @@ use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 
 use super::{Nature, naming};
-use crate::audit::Check;
 use crate::definition::expectation::{Count, Measure};
 use crate::execution::liveness::allowance::idle_allowed_ns;
 use crate::execution::row::{Liveness, Recovery, SeedResult};
+use crate::verdict::audit::Check;
 use crate::verdict::{application_cause, is_late_grant, is_retaken, nature};
 
 /// The anomaly of a model that panics or records an impossible history.
@@ -59,7 +59,6 @@ impl Violation {
 /// read back here and nowhere else.
 impl super::Finding {
     /// Returns `true` if a hunt's finding is a lock that no client obtains again.
-    #[doc(hidden)]
     pub fn is_stuck_lock(&self) -> bool {
         self.anomaly == STUCK_LOCK
     }

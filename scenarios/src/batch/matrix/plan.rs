@@ -2,9 +2,9 @@
 //! because a short hunt is unlikely to find some of their failures.
 
 use fencepost_checker::history::{CheckDepth, FenceMode};
+use fencepost_models::catalogue::targets::LEDGER;
 use fencepost_models::catalogue::{self, behaviour};
 use fencepost_models::client::lock::LockInfo;
-use fencepost_models::internal::targets::LEDGER;
 use fencepost_sim::fault::Target;
 
 use super::search::Task;

@@ -14,7 +14,6 @@ impl Matrix {
 
     /// Returns the ratings of the locks that protect the data and also recover from a dead holder, as a review
     /// requires.
-    #[doc(hidden)]
     pub fn recommended(&self) -> Vec<Fit> {
         let recovers = |(_, cost): &(Fit, &Cost)| cost.after_death_ns != Some(Cost::UNBOUNDED);
         self.fits()

@@ -6,8 +6,8 @@
 use fencepost_checker::analysis::Promise;
 use fencepost_checker::finding::Party;
 use fencepost_checker::history::FenceMode;
+use fencepost_models::catalogue::facts::{ServerFaults, facts};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_models::internal::{ServerFaults, facts};
 use fencepost_sim::fault::FaultKind;
 
 use super::plan::unfenced;
@@ -27,7 +27,6 @@ const NEAR_MISS_SEEDS: u64 = 100;
 
 /// The search behind one cell.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Search {
     /// The lock under test.
     pub lock: &'static LockInfo,
@@ -48,7 +47,6 @@ pub struct Search {
 
 impl Search {
     /// Returns `true` if only the model shows that the cell's fence is needed, or that no fence is enough.
-    #[doc(hidden)]
     pub fn is_only_possible(&self) -> bool {
         self.is_only_possible
     }
@@ -56,7 +54,6 @@ impl Search {
 
 /// A reason why a cell is not clean.
 #[derive(Clone, Debug, serde::Serialize)]
-#[non_exhaustive]
 pub struct Evidence {
     /// The name under which the counterexample is saved.
     pub file: String,

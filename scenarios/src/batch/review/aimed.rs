@@ -2,13 +2,13 @@
 
 use fencepost_checker::history::{Entry, Event, F, Op};
 use fencepost_models::base::aims::SERVERS;
+use fencepost_models::catalogue::targets::GRANT;
 use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::harness::messages::run_listing_messages;
 use fencepost_models::harness::run::run_compact;
-use fencepost_models::internal::targets::GRANT;
+use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
-use fencepost_sim::internal::Action;
-use fencepost_sim::internal::system_fault::SystemKind;
+use fencepost_sim::system_fault::SystemKind;
 
 use crate::batch::hunt::Hunt;
 use crate::batch::hunt::trial::{HuntTrial, Knob};

@@ -43,7 +43,6 @@ const CLUSTER_BUDGET: u64 = 30_000;
 
 /// The test results of one design.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Assessment {
     /// The design that was tested.
     pub design: Design,
@@ -105,7 +104,6 @@ pub struct Assessment {
 
 /// A run with a data anomaly, or one that goes wrong without a fault.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Failure {
     /// A built-in scenario, or a counterexample from a search.
     pub scenario: Scenario,
@@ -400,7 +398,6 @@ impl Assessment {
     }
 
     /// Returns the claim of one of the tests, in the light of the model.
-    #[doc(hidden)]
     pub fn claim_of(&self, test: &FaultTest) -> Claim {
         self.evidence().claim_of(test)
     }
@@ -416,7 +413,6 @@ impl Assessment {
     }
 
     /// Returns the tests that `original` failed, and that do not apply to this design.
-    #[doc(hidden)]
     pub fn not_faced(&self, original: &Assessment) -> Vec<&FaultTest> {
         let pairs = self.faults.iter().zip(&original.faults);
         let is_skipped = |test: &FaultTest| matches!(test.outcome, Outcome::Inapplicable(_));
@@ -514,19 +510,16 @@ impl Assessment {
     }
 
     /// Returns the team's settings that a design's failure without a fault needs.
-    #[doc(hidden)]
     pub fn settings_at_rest(&self) -> &[NeededSetting] {
         &self.settings_at_rest
     }
 
     /// Returns the longest wait for the lock of a paused holder.
-    #[doc(hidden)]
     pub fn takeover(&self) -> Option<Outage> {
         self.evidence().takeover
     }
 
     /// Returns the longest outage after one server meets this fate, with its test. `None` if that was not tested.
-    #[doc(hidden)]
     pub fn server_outage(&self, fate: Fate) -> Option<(&FaultTest, Outage)> {
         self.evidence().server_outage(fate)
     }

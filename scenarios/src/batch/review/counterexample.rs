@@ -2,7 +2,7 @@
 
 use fencepost_checker::finding::Party;
 use fencepost_checker::history::{Event, RestartPolicy, RetryPolicy};
-use fencepost_checker::internal::proof::Facts;
+use fencepost_checker::proof::Facts;
 
 use super::{Assessment, Failure, Outcome};
 use crate::batch::hunt::Counterexample;
@@ -11,13 +11,11 @@ use crate::verdict::proof::{Narration, Proof};
 
 impl Assessment {
     /// Returns what the exhaustive search of the model shows, given the runs.
-    #[doc(hidden)]
     pub fn proof(&self) -> Proof {
         self.evidence().proof()
     }
 
     /// Returns a shortest way to corrupt the data, or `None` if the model has none or does not apply.
-    #[doc(hidden)]
     pub fn shortest_failure(&self) -> Option<Narration> {
         self.explanation().or_else(|| Narration::of(self.design.facts().ok()?, self.design.row().lock))
     }
@@ -25,7 +23,6 @@ impl Assessment {
     /// Returns a shortest way to corrupt the data that uses only what happened in the first run that did so.
     ///
     /// A design can have several weaknesses. The shortest of all could be a lost write, when the run has only a pause.
-    #[doc(hidden)]
     pub fn explanation(&self) -> Option<Narration> {
         let facts = self.design.facts().ok()?;
         let observed = self.first_corruption()?.diagnosed(|case| {
@@ -62,7 +59,6 @@ impl Assessment {
 
     /// Returns the first run that corrupted the data in the search of the named test or of other faults, or else in the
     /// hunt.
-    #[doc(hidden)]
     pub fn searched_corruption(&self, test: Option<&str>) -> Option<&Counterexample> {
         let witnessed = self.witnesses.iter().filter(|witness| witness.is_loss && witness.test == test);
         let hunted = self.hunt.iter().flat_map(|report| &report.findings);

@@ -40,7 +40,6 @@ impl Assessment {
     }
 
     /// Returns the timers behind the outage that [`outage_remedy`](Self::outage_remedy) explains, as `key=value`.
-    #[doc(hidden)]
     pub fn outage_timers(&self) -> &[String] {
         &self.outage_timers
     }

@@ -4,7 +4,7 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::behaviour::{MISTAKE, has_lease};
 use fencepost_models::catalogue::{self, Library};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_models::internal::DATA;
+use fencepost_models::harness::behaviour::DATA;
 use fencepost_models::workload::{Harm, Pace, WORKLOADS, WorkloadInfo};
 
 use super::{Design, ReviewError};
@@ -21,8 +21,7 @@ use crate::file::own_names::own_name;
 use crate::output::command_line::lock_flag;
 use crate::syntax::distinct::distinct;
 use crate::syntax::fence_names::fence_label;
-use crate::syntax::quantity::Span;
-use crate::syntax::quantity::written_duration;
+use crate::syntax::quantity::{Span, written_duration};
 use crate::syntax::shell::quoted;
 
 /// The renewals of a shorter lease take minutes to simulate.
@@ -57,7 +56,6 @@ impl Design {
 
     /// Selects designs like [`Design::select`], but keeps a setting that the lock has and its runs do not follow. A
     /// diagnosis chooses its own workloads, and can name such a setting as a cause.
-    #[doc(hidden)]
     pub fn select_for_diagnosis(scenario: &Scenario, filter: &RowFilter) -> Result<Vec<Design>, ReviewError> {
         Design::select_unless(refusal, scenario, filter)
     }
@@ -231,7 +229,6 @@ impl Design {
     }
 
     /// Amends the design like [`Design::amended`], for data that the caller is about to put in `new_storage`.
-    #[doc(hidden)]
     pub fn amended_for(
         &self,
         new_storage: Option<Storage>,
@@ -349,7 +346,6 @@ impl Design {
 
     /// States the settings of a design that have no effect, or that its library's users would take for others. For a
     /// design from the command line, the flags have notes of their own.
-    #[doc(hidden)]
     pub fn notes(&self) -> Vec<String> {
         let (scenario, lock) = (&self.scenario, self.row.lock);
         let mut notes = if self.file.is_some() { scenario.setting_notes(&[lock]) } else { Vec::new() };
@@ -359,7 +355,6 @@ impl Design {
     }
 
     /// States that `timeout` is not what the library's users mean by it, if the design sets it and no lease.
-    #[doc(hidden)]
     pub fn mistaken_timeout(&self) -> Option<String> {
         let lease = own_name(self.row.lock, "lease").filter(|name| name.ends_with(".timeout"))?;
         (self.sets("timeout") && !self.sets("lease")).then(|| {

@@ -2,17 +2,17 @@
 //! puts the results into words.
 
 use fencepost_models::client::advice::KnownDefect;
-use fencepost_models::internal::advice::Hazard;
+use fencepost_models::harness::advice::Hazard;
 use fencepost_models::workload::Harm;
 
 use super::{Assessment, Failure, FaultTest};
 use crate::advice::remedy::{Cause, untested};
-use crate::audit::{Check, Severity};
 use crate::batch::hunt::{Counterexample, Finding};
 use crate::definition::expectation::Count;
 use crate::definition::fault::kinds::is_of_clock;
 use crate::execution::row::Example;
 use crate::execution::runner::run_seed;
+use crate::verdict::audit::{Check, Severity};
 
 /// A defect of the lock itself, which a fence would only hide.
 #[derive(Clone, Copy, Debug)]

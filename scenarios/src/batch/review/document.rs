@@ -1,6 +1,6 @@
 //! A review as JSON. `docs/schemas/review.schema.json` describes the fields, which are added, never renamed or reused.
 
-use fencepost_checker::internal::proof::{CLIENTS, RETRIES};
+use fencepost_checker::proof::{CLIENTS, RETRIES};
 use fencepost_models::catalogue::behaviour::Mistake;
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! Tests two everyday events: a deployment that stops the holder, and a flush of Redis.
 
-use fencepost_models::internal::FLUSH;
+use fencepost_models::systems::redis::flush::FLUSH;
 
 use super::{Design, ReviewError, aimed};
 use crate::batch::hunt::Property;

@@ -19,7 +19,6 @@ pub type Advisor = fn(&Failure) -> Vec<Change>;
 
 /// A tested set of changes.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Candidate {
     /// The changes to the original design.
     pub changes: Vec<Change>,

@@ -23,7 +23,6 @@ const PARTITION_MAX_NS: i64 = 600 * SECOND;
 
 /// The test in which a design fails liveness.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub enum StallSource<'a> {
     /// The lock never recovers after the holder's host dies.
     DeadHolder,
@@ -154,7 +153,6 @@ impl Assessment {
     }
 
     /// Returns the [`outage_run`](Self::outage_run) of a design that fails for it, unless a search has found that run.
-    #[doc(hidden)]
     pub fn scripted_outage(&self) -> Option<Failure> {
         let is_defect = match self.stall() {
             Some(source) => !matches!(source, StallSource::Search(_)),

@@ -10,8 +10,8 @@
 //! ```
 
 use fencepost_checker::history::{Event, F, TokenOrigin};
+use fencepost_models::catalogue::targets::{AFTER_ACQUIRE, GRANT, WAITER};
 use fencepost_models::harness::run::run_compact;
-use fencepost_models::internal::targets::{AFTER_ACQUIRE, GRANT, WAITER};
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 use super::aimed::all_servers;

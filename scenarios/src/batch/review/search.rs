@@ -37,7 +37,6 @@ const BATCH: usize = 16;
 
 /// A failing run that the scripted faults missed.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Witness {
     /// The one of the [`HEADLINES`] whose fault it has, or `None` for other faults.
     pub test: Option<&'static str>,

@@ -20,7 +20,6 @@ const RESOLUTION: i64 = 100;
 
 /// The effect of the observed pauses on a holder that has a waiter.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub enum Exposure {
     /// The lock is lost even without a pause, as when a job outlasts its lease.
     WithoutPause,
@@ -39,7 +38,6 @@ pub enum Exposure {
 
 /// The two costs of one lease.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct LeaseRisk {
     /// The requested lease, in nanoseconds. Zero if the lock has none.
     pub lease_ns: i64,

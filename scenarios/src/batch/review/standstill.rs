@@ -7,8 +7,9 @@
 
 use fencepost_checker::history::{Event, F, Op};
 use fencepost_models::base::setting::SettingKind;
+use fencepost_models::catalogue::advice;
+use fencepost_models::harness::advice::Advice;
 use fencepost_models::harness::run::RunOutput;
-use fencepost_models::internal::advice::{self, Advice};
 use fencepost_sim::RunEnd;
 
 use super::failover::EXTENSIONS_MAX;

@@ -5,9 +5,9 @@
 //! time.
 
 use fencepost_checker::history::RetryPolicy;
+use fencepost_models::catalogue::targets::LEDGER;
 use fencepost_models::harness::messages::run_listing_messages;
 use fencepost_models::harness::run::run_compact;
-use fencepost_models::internal::targets::LEDGER;
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 use super::aimed::{before_write, write_of};

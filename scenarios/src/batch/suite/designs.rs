@@ -13,7 +13,6 @@ use crate::file::read::is_design;
 
 /// One design file of a suite.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct DesignEntry {
     /// The path of the file.
     pub file: String,
@@ -23,7 +22,6 @@ pub struct DesignEntry {
 
 /// The outcome of one design file.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct DesignOutcome {
     /// The path of the file, or the name of the lock if the design has none.
     pub file: String,
@@ -122,7 +120,6 @@ impl DesignOutcome {
 
 /// The results of a suite's scenarios and designs.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Whole<'a> {
     /// The scenarios.
     pub report: &'a Report,

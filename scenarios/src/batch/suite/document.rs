@@ -1,4 +1,4 @@
-//! The results of a suite as JSON, schema 1. Its rules are those of [`crate::json`];
+//! The results of a suite as JSON, schema 1. Its rules are those of [`crate::output::json`];
 //! `docs/schemas/suite.schema.json` describes it.
 
 use fencepost_models::catalogue;

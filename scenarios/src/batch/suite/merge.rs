@@ -11,7 +11,6 @@ use crate::output::build::Build;
 
 /// The results of a whole suite.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Merged {
     /// The document that an unsharded run writes.
     pub json: String,
@@ -29,7 +28,6 @@ pub struct Merged {
 
 /// The reason why results cannot be merged.
 #[derive(Debug, Error)]
-#[non_exhaustive]
 pub enum MergeError {
     /// A file is not the result of a shard, for the given reason.
     #[error("{0}: {1}\nexpected the output of `fencepost suite --shard K/N --json FILE`")]

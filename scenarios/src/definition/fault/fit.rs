@@ -4,7 +4,7 @@
 
 use fencepost_models::base::aims::{CLIENTS, EVERYBODY, FaultTargets, NodeCount, NodeInfo, Point};
 use fencepost_models::catalogue;
-use fencepost_models::internal::SystemFault;
+use fencepost_models::harness::system_fault::SystemFault;
 use fencepost_sim::fault::{Fault, Share, Target, Trigger};
 
 use super::kinds::{self, Needs};

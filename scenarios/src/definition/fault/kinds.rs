@@ -8,13 +8,11 @@ mod system;
 
 use std::mem::discriminant;
 
+use fencepost_sim::action::Action;
 use fencepost_sim::fault::{FaultKind as Effect, PauseCause, Shape, Target};
-use fencepost_sim::internal::Action;
 
 use super::keys::{FAULT, LASTS, LASTS_NEEDED};
 use crate::definition::keys::{Key, Value};
-
-pub use crate::compat::kinds::*;
 
 pub(crate) use network::BIDIRECTIONAL;
 pub(crate) use system::of_system;

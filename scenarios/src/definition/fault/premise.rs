@@ -1,7 +1,7 @@
 //! Finds the locks on which a scenario would run without the fault that it is about.
 
+use fencepost_models::catalogue::advice;
 use fencepost_models::client::lock::LockInfo;
-use fencepost_models::internal::advice;
 
 use super::strike::can_strike;
 use crate::definition::parameters::{KnownParameter, Origin, Parameter};

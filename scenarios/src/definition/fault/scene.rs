@@ -3,10 +3,10 @@
 use fencepost_models::base::aims::{
     CLIENTS, EVERYBODY, FaultTargets, Named, NodeCount, NodeInfo, Point, Role,
 };
+use fencepost_models::catalogue::roles::is_client_name;
 use fencepost_models::catalogue::{self, WORKLOADS};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::run::IN_EVERY_RUN;
-use fencepost_models::internal::is_client_name;
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_sim::fault::{Share, Target};
 
@@ -14,8 +14,6 @@ use crate::definition::scenario::Row;
 use crate::syntax::distinct::distinct;
 use crate::syntax::nearest::did_you_mean;
 use crate::syntax::quantity::Span;
-
-pub use crate::compat::scene::*;
 
 /// The syntax for a subset of a role.
 #[derive(Clone, Copy, Debug)]

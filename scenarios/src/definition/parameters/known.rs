@@ -3,9 +3,8 @@
 use std::sync::{LazyLock, Mutex, PoisonError};
 
 use fencepost_models::base::setting::{Setting, SettingKind};
-use fencepost_models::catalogue::{self, RESTARTS, RETRIES, behaviour};
+use fencepost_models::catalogue::{self, RESTARTS, RETRIES, advice, behaviour};
 use fencepost_models::client::lock::Family;
-use fencepost_models::internal::advice;
 
 use crate::syntax::bound::Bound;
 use crate::syntax::distinct::distinct;

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use fencepost_checker::history::{Entry, Event, Header, Lock, Nemesis};
 use fencepost_models::base::setting::SettingKind;
+use fencepost_models::catalogue::advice::why_ignored;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
-use fencepost_models::internal::advice::why_ignored;
 use fencepost_models::workload::Pace;
+use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Fault, FaultKind};
-use fencepost_sim::internal::Action;
 
 use crate::definition::fault::kinds::is_in_network;
 use crate::execution::nodes::is_server;

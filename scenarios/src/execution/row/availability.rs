@@ -8,7 +8,6 @@ use crate::definition::expectation::Measure;
 
 /// The value of a [`Measure`] in one row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Reading {
     /// The observed value.
     pub value: u64,

@@ -10,7 +10,6 @@ use super::seed::SeedResult;
 
 /// The number of runs with each verdict.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct LinearizabilityCounts {
     /// Linearizable runs.
     pub ok: u64,
@@ -22,7 +21,6 @@ pub struct LinearizabilityCounts {
 
 /// The linearizability results of one row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct LinearizabilityTally {
     /// Lock and ledger together.
     #[serde(flatten)]

@@ -197,7 +197,3 @@ fn lock_in_transaction(stage: &Stage) -> Vec<Option<Form>> {
     };
     vec![stage.mistake(load, "lock-in-transaction")]
 }
-
-/// Stands in for a mistake that a later version of the models adds.
-pub(in crate::failure) static OTHER_MISTAKE: Failure =
-    Failure::new("other-mistake", "The application uses the lock wrongly.", "Correct that use.");

@@ -4,9 +4,9 @@
 //! simulate has a `staging`, which builds the scenarios that bring it about for a team's design.
 
 use fencepost_models::base::aims::SERVERS;
-use fencepost_models::internal::FLUSH as FLUSH_FAULT;
+use fencepost_models::systems::redis::flush::FLUSH as FLUSH_FAULT;
+use fencepost_sim::action::Action;
 use fencepost_sim::fault::FaultKind;
-use fencepost_sim::internal::Action;
 
 use super::SAFE_TO_REPEAT;
 use crate::definition::design::Test;

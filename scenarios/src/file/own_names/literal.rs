@@ -1,6 +1,6 @@
 //! Writes a duration so that it can be pasted into the code that configures a library.
 
-use fencepost_models::internal::Literal;
+use fencepost_models::catalogue::library::Literal;
 
 use crate::syntax::quantity::{MS, Span};
 

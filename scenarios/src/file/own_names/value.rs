@@ -1,6 +1,6 @@
 //! Converts the value of a library's setting to that of its parameter.
 
-use fencepost_models::internal::{Notation, OwnName};
+use fencepost_models::catalogue::library::{Notation, OwnName};
 
 use crate::definition::parameters::known;
 use crate::syntax::bound::Bound;

@@ -11,7 +11,6 @@ use thiserror::Error;
 
 /// A history read from disk and verified against the digest in its `run.json`.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct StoredHistory {
     /// The first line of the file.
     pub header: Header,

@@ -3,7 +3,6 @@
 
 /// The consequence of a failed check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Severity {
     /// The client admits a second holder, or defeats a fence, where a correct client would not.
     Safety,
@@ -18,7 +17,6 @@ macro_rules! checks {
     ($($variant:ident $name:literal $severity:ident $claim:literal $repair:literal)*) => {
         /// A property of a lock client.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        #[non_exhaustive]
         pub enum Check {
             $(#[doc = $claim] $variant,)*
         }

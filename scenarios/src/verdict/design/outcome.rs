@@ -15,7 +15,7 @@ use std::borrow::Cow;
 use fencepost_checker::finding::Blame;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::LockInfo;
-use fencepost_models::internal::advice::Hazard;
+use fencepost_models::harness::advice::Hazard;
 use fencepost_sim::fault::Target;
 
 use super::is_fenced;
@@ -34,7 +34,6 @@ pub const HEADLINES: [&str; 4] =
 
 /// The effect of a fault on a design.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Outcome {
     /// A debit was lost, doubled or invented.
     Corrupted,
@@ -57,7 +56,6 @@ pub enum Outcome {
 
 /// The runs of one scenario on a design.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct FaultTest {
     /// The scenario, with the overrides that fit it to the design.
     pub scenario: Scenario,
@@ -147,7 +145,6 @@ impl FaultTest {
     }
 
     /// Returns the server that this form of the failover test loses, if it has no other fault.
-    #[doc(hidden)]
     pub fn loss(&self) -> Option<ServerLoss> {
         let is_restart = self.lacks_replica() && !self.result.lacks_fault();
         self.loss.or(is_restart.then_some(ServerLoss { victim: Victim::Only, fate: Fate::Restarts }))
@@ -264,7 +261,6 @@ impl FaultTest {
     }
 
     /// Returns the test to which these runs belong.
-    #[doc(hidden)]
     pub fn test(&self) -> Test {
         self.test
     }

@@ -9,7 +9,6 @@ use crate::execution::exit::Exit;
 
 /// The reason why one design ranks above another. Earlier reasons outweigh later ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Advantage {
     /// The other design fails without any fault.
     WorksWithoutFaults,

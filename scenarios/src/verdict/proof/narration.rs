@@ -1,6 +1,6 @@
 //! Puts a counterexample of the model into plain sentences.
 
-use fencepost_checker::internal::proof::{Anomaly, Counterexample, Facts, Job, Reaction, Response, Step};
+use fencepost_checker::proof::{Anomaly, Counterexample, Facts, Job, Reaction, Response, Step};
 use fencepost_models::client::lock::LockInfo;
 
 /// A shortest way to corrupt the data.

@@ -14,8 +14,8 @@
 mod tests;
 
 use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
-use fencepost_checker::internal::proof::{CLIENTS, Facts, Job, Verdict};
-use fencepost_models::internal::LockTerms;
+use fencepost_checker::proof::{CLIENTS, Facts, Job, Verdict};
+use fencepost_models::catalogue::facts::LockTerms;
 use serde::Serialize;
 
 use crate::definition::storage::Storage;

@@ -6,21 +6,21 @@ use fencepost_linear::duration::UNITS;
 use fencepost_models::base::aims::NodeCount;
 use fencepost_models::catalogue::{ALIASES, FENCES, LOCKS, WORKLOADS, libraries};
 use fencepost_scenarios::SEEDS_MAX;
-use fencepost_scenarios::bound::Bound;
-use fencepost_scenarios::expectation::{Contract, Party};
-use fencepost_scenarios::fault::keys::{
+use fencepost_scenarios::definition::expectation::{Contract, Party};
+use fencepost_scenarios::definition::fault::keys::{
     AFTER, AT, EVENT_KEYS, LASTS, POINT_KEYS, PRESET, TARGET, TIME, WHAT,
 };
-use fencepost_scenarios::fault::kinds::{self, CAUSES, FaultKindInfo, SHAPES};
-use fencepost_scenarios::fault::presets;
-use fencepost_scenarios::fault::scene::Scene;
-use fencepost_scenarios::internal::fence_labels;
-use fencepost_scenarios::keys::per_lock::{EXPLANATION, SETUP};
-use fencepost_scenarios::keys::{
+use fencepost_scenarios::definition::fault::kinds::{self, CAUSES, FaultKindInfo, SHAPES};
+use fencepost_scenarios::definition::fault::presets;
+use fencepost_scenarios::definition::fault::scene::Scene;
+use fencepost_scenarios::definition::keys::per_lock::{EXPLANATION, SETUP};
+use fencepost_scenarios::definition::keys::{
     Absent, FIXED, HEAD, JUDGED, Key, Names, SEEDS_OF_OTHERS, SELECTING, Value as ValueType,
 };
-use fencepost_scenarios::parameters::{KNOWN, KnownParameter};
-use fencepost_scenarios::quantity::{INTEGER_MAX, Kind, Span};
+use fencepost_scenarios::definition::parameters::{KNOWN, KnownParameter};
+use fencepost_scenarios::syntax::bound::Bound;
+use fencepost_scenarios::syntax::fence_names::fence_labels;
+use fencepost_scenarios::syntax::quantity::{INTEGER_MAX, Kind, Span};
 use serde_json::{Map, Value, json};
 
 pub fn schema() -> Value {

@@ -148,7 +148,7 @@ fn every_packet_can_be_traced() {
         Trace::Packet { from, step, .. } => (from.0, *step),
         other => panic!("the network knows nothing of {other:?}"),
     });
-    use PacketStep::{Arrived, Lost, Sent, SentAgain};
+    use crate::net::tests::PacketStep::{Arrived, Lost, Sent, SentAgain};
     let connecting = [(0, Sent), (0, Arrived), (1, Sent), (1, Arrived), (0, Sent), (0, Arrived)];
     let message = [(0, Sent), (0, Lost), (0, SentAgain), (0, Lost), (0, SentAgain), (0, Arrived)];
     assert!(steps.eq([connecting, message].concat()));

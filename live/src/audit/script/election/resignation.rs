@@ -7,7 +7,7 @@
 
 use std::time::{Duration, Instant};
 
-use fencepost_scenarios::audit::Check;
+use fencepost_scenarios::verdict::audit::Check;
 
 use super::terms::{LateStop, late_stops, terms};
 use super::{Election, OVERLAP_LAG_TOLERANCE, OVERLAP_WATCH};

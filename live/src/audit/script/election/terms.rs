@@ -92,7 +92,7 @@ mod tests {
 
     #[test]
     fn only_terms_that_share_a_moment_overlap() {
-        use Event::{Started, Stopped};
+        use crate::audit::script::election::terms::Event::{Started, Stopped};
         let mut log = Log::new(String::new());
         let at = |s| log.started + Duration::from_secs(s);
         let events = [(0, A, Started), (1, A, Started), (2, A, Stopped), (5, A, Started), (3, B, Started)];

@@ -6,7 +6,8 @@
 //!
 //! Names such as `double_spend` are the jobs in `tests/jobs/VERDICTS.tsv` that show a case.
 
-use fencepost_scenarios::internal::job::{Allowance, Difference, Harm};
+use fencepost_scenarios::definition::job::Allowance;
+use fencepost_scenarios::verdict::job::{Difference, Harm};
 
 use super::{Classifier, Comparison};
 use crate::job::comparison::difference::differences;

@@ -8,7 +8,7 @@
 
 use std::fs;
 
-use fencepost_logs::internal::pattern;
+use fencepost_logs::pattern::pattern;
 
 use crate::job::record::stack::{Frame, Stack};
 

@@ -3,8 +3,8 @@
 //! It gets a copy of the data and the files, and runs neither `--setup` nor `--prepare`. Those could yield other
 //! IDs and tokens.
 
-use fencepost_logs::internal::Secrets;
-use fencepost_scenarios::internal::job::Job;
+use fencepost_logs::secrets::Secrets;
+use fencepost_scenarios::definition::job::Job;
 
 use super::{Pace, Testbed};
 use crate::Error;

@@ -7,7 +7,7 @@
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use fencepost_scenarios::internal::job::{Job, Preparation, Trigger};
+use fencepost_scenarios::definition::job::{Job, Preparation, Trigger};
 
 use super::{Testbed, overdue};
 use crate::job::execution::client::{ending_of, excerpt_of, send_request};

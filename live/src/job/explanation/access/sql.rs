@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fencepost_logs::internal::pattern;
+use fencepost_logs::pattern::pattern;
 use sqlparser::ast::{
     Assignment, BinaryOperator, Expr, FromTable, FunctionArg, FunctionArgExpr, FunctionArguments, InTarget,
     Insert, OnConflict, OnConflictAction, OnInsert, Query, Select, SelectItem, SetExpr, Statement,

@@ -6,7 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fencepost_scenarios::internal::job::{Anomaly, Cycle, Difference, Harm};
+use fencepost_scenarios::verdict::fix::{Anomaly, Cycle};
+use fencepost_scenarios::verdict::job::{Difference, Harm};
 
 use super::{Basis, History, Operation, Race, StaleRead};
 use crate::job::explanation::access::Verb;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use fencepost_logs::internal::pattern;
+use fencepost_logs::pattern::pattern;
 
 use crate::process::entries;
 

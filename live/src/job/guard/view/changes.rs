@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use fencepost_checker::Digest;
-use fencepost_logs::internal::pattern;
+use fencepost_logs::pattern::pattern;
 
 use super::disk::Disk;
 use super::tree::{Node, is_cache};

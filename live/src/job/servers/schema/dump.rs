@@ -14,7 +14,7 @@
 
 use std::borrow::Cow;
 
-use fencepost_logs::internal::pattern;
+use fencepost_logs::pattern::pattern;
 use regex::Captures;
 
 use crate::wire::sql::Dialect;

@@ -4,7 +4,7 @@
 //! connection that bypasses the gate. One session can read all of MySQL's databases, so catalogue queries
 //! cover every schema that the job may have: `:own` in their text stands for that list.
 
-use fencepost_logs::internal::pattern;
+use fencepost_logs::pattern::pattern;
 
 use super::{Dialect, QUERY_TIMEOUT, QueryError, QueryResult};
 use crate::job::guard::Guard;

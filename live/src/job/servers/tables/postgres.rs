@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::io::{Seek, Write};
 use std::process::Stdio;
 
-use fencepost_logs::internal::pattern;
+use fencepost_logs::pattern::pattern;
 
 use super::{Dialect, QUERY_TIMEOUT, QueryError, QueryResult};
 use crate::job::guard::Guard;

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_sim::internal::system_fault::{self, Firing, SystemKind};
+use fencepost_sim::system_fault::{self, Firing, SystemKind};
 use fencepost_sim::{Incoming, Label, Message, Node, NodeId, World};
 
 use super::bus::Kind;

@@ -3,10 +3,11 @@
 
 use std::sync::LazyLock;
 
-use fencepost_models::internal::{SystemFault, system_fault};
+use fencepost_models::catalogue::system_fault;
+use fencepost_models::harness::system_fault::SystemFault;
+use fencepost_sim::action::Action;
 use fencepost_sim::fault::FaultKind;
-use fencepost_sim::internal::Action;
-use fencepost_sim::internal::system_fault::SystemKind;
+use fencepost_sim::system_fault::SystemKind;
 
 use super::{End, FaultKindInfo, Needs};
 

@@ -1,7 +1,7 @@
 //! Parses the kind-specific keys of a fault. Numeric keys are driven by the table of kinds.
 
+use fencepost_sim::action::Action;
 use fencepost_sim::fault::{FaultKind, Target};
-use fencepost_sim::internal::Action;
 
 use super::FaultParser;
 use crate::definition::fault::Number;

@@ -1,3 +1,0 @@
-//! Serialization formats for histories.
-
-pub mod jsonl;

@@ -10,9 +10,10 @@ use std::ops::Range;
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue;
-use fencepost_scenarios::batch::hunt::{Budget, Finding, Hunt, Report, Request, defaults};
+use fencepost_scenarios::batch::hunt::{Budget, Finding, Hunt, Report, Request};
 use fencepost_scenarios::batch::shard::Shard;
 use fencepost_scenarios::execution::runner::Options;
+use fencepost_scenarios::experiment::defaults;
 use fencepost_scenarios::{Row, Scenario};
 
 /// Each sibling and its settings, with the locks that add a bug to it.

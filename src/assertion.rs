@@ -5,15 +5,15 @@ use fencepost_models::catalogue::{Catalogue, LOCKS};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_reports::terminal;
 use fencepost_reports::terminal::summary::{Judgement, View, overview};
-use fencepost_scenarios::Exit;
-use fencepost_scenarios::batch::hunt::{self, Hunt, Request};
+use fencepost_scenarios::batch::hunt::{Hunt, Request};
 use fencepost_scenarios::batch::shard::Shard;
 use fencepost_scenarios::definition::expectation::Count;
 use fencepost_scenarios::definition::selection::{RowFilter, Selection};
 use fencepost_scenarios::execution::runner::{Options, run_scenario};
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::{Basis, Claim, judge};
+use fencepost_scenarios::{Exit, experiment};
 
 /// Asserts that a lock and a fence keep the ledger correct in every run of a scenario.
 ///
@@ -62,7 +62,7 @@ pub fn assert_no_defects(lock: LockInfo) {
 /// Runs the hunt of [`assert_no_defects`], and returns its summary.
 fn search(lock: LockInfo) -> anyhow::Result<String> {
     install(lock)?;
-    let hunt = Hunt::new(&hunt::defaults(), &Request::for_defects(lock.name))?;
+    let hunt = Hunt::new(&experiment::defaults(), &Request::for_defects(lock.name))?;
     let mut report = hunt.start(hunt.default_budget(), Shard::WHOLE);
     hunt.run(&mut report, &Options::default(), &mut |_| {})?;
     let summary = terminal::hunt::text(&report, None, &Program::cargo_run(), 80, false);

@@ -197,7 +197,8 @@ pub mod scenarios {
     /// # Ok::<(), hunt::HuntError>(())
     /// ```
     pub mod hunt {
-        pub use fencepost_scenarios::batch::hunt::{Budget, Hunt, HuntError, Report, Request, defaults};
+        pub use fencepost_scenarios::batch::hunt::{Budget, Hunt, HuntError, Report, Request};
         pub use fencepost_scenarios::batch::shard::Shard;
+        pub use fencepost_scenarios::experiment::defaults;
     }
 }

@@ -9,12 +9,11 @@ mod shipped;
 pub(crate) mod tests;
 mod transport;
 
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use fencepost_logs::secrets::Secrets;
 
-use crate::process::{Result, START_TIMEOUT, printable};
+use crate::process::{Result, START_TIMEOUT, printable, shell};
 pub(crate) use module::Module;
 pub(crate) use protocol::{Event, Grant, Operation, Ready, RequestOutcome, Setup};
 use protocol::{Response, VERSION};
@@ -151,10 +150,4 @@ impl Adapter {
             }
         }
     }
-}
-
-pub(crate) fn shell(line: &str) -> Command {
-    let mut command = Command::new("/bin/sh");
-    command.args(["-c", line]);
-    command
 }

@@ -61,7 +61,6 @@ use fencepost_scenarios::verdict::audit::{Audit, Check};
 use crate::adapter::{Launch, Module};
 use crate::error::Error;
 use crate::process::lock;
-use crate::redact;
 use crate::server::Kind;
 use crate::subject::Subject;
 use crate::testbed::Pool;
@@ -194,7 +193,7 @@ impl Auditor {
                         so restart covers only a restart while the lock is free.";
             audit.notes.push(note.to_owned());
         }
-        redact::library_audit(&mut audit, &mut self.subject.launch.secrets());
+        card::redact(&mut audit, &mut self.subject.launch.secrets());
         Ok(audit)
     }
 

@@ -35,6 +35,7 @@
 mod attempt;
 mod cause;
 mod comparison;
+pub mod error;
 mod execution;
 mod explanation;
 mod fix;
@@ -43,6 +44,7 @@ mod memory;
 mod operator;
 mod record;
 mod recording;
+pub(crate) mod redact;
 mod repetition;
 mod runner;
 mod search;
@@ -56,7 +58,8 @@ use fencepost_scenarios::definition::job::{Job, Schedule};
 use fencepost_scenarios::verdict::contact::{Access, Contact};
 use fencepost_scenarios::verdict::job::{JobAudit, Obstacle};
 
-use crate::{Error, ProcessError, redact};
+use crate::job::error::Error;
+use crate::process::Error as ProcessError;
 use attempt::Attempt;
 use execution::testbed::Testbed;
 use guard::{Guard, without_views};

@@ -22,7 +22,6 @@ mod plan;
 mod predict;
 mod process;
 mod proxy;
-mod redact;
 mod run;
 mod server;
 mod subject;

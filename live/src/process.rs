@@ -234,3 +234,23 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 pub(crate) fn background(task: impl FnOnce() + Send + 'static) -> io::Result<()> {
     thread::Builder::new().spawn(task).map(drop)
 }
+
+pub(crate) fn shell(line: &str) -> Command {
+    let mut command = Command::new("/bin/sh");
+    command.args(["-c", line]);
+    command
+}
+
+/// Waits for a real process to reach some state in a test.
+///
+/// # Panics
+/// Panics after 40 s.
+#[track_caller]
+#[cfg(test)]
+pub(crate) fn eventually(goal: &str, mut is_reached: impl FnMut() -> bool) {
+    let start = std::time::Instant::now();
+    while !is_reached() {
+        assert!(start.elapsed() < std::time::Duration::from_secs(40), "timed out: {goal}");
+        std::thread::sleep(std::time::Duration::from_millis(50));
+    }
+}

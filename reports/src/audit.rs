@@ -10,18 +10,19 @@ mod outcome;
 
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::definition::server::AuditServer;
-use fencepost_scenarios::syntax::escape;
 use fencepost_scenarios::verdict::audit::checks::is_election_check;
 use fencepost_scenarios::verdict::audit::{Audit, Check, CheckResult, Severity, Step};
 
+use crate::audit::outcome::outcome_of;
 use crate::numbers::{counted, grouped};
+pub(crate) use crate::outcome::CheckOutcome;
+use crate::story::wording::one_line;
 pub(crate) use conclusion::Conclusion;
 pub use design::DesignFile;
 pub use document::markdown;
 pub(crate) use document::{Cautions, ERRORS_TITLE};
 pub use json::json;
 use known::{Classification, Kind};
-pub(crate) use outcome::CheckOutcome;
 
 /// An audit in words. Each string is one line without control characters, which a format still has to escape.
 pub(crate) struct Card {
@@ -104,7 +105,7 @@ impl Line {
     fn new(result: &CheckResult, audit: &Audit) -> Line {
         Line {
             check: result.check,
-            outcome: CheckOutcome::of(result, audit),
+            outcome: outcome_of(result, audit),
             explanation: one_line(outcome::explanation(result, audit)),
             evidence: result.evidence.iter().map(cells).collect(),
             cast: if audit.is_election {
@@ -177,9 +178,4 @@ fn subject(audit: &Audit) -> String {
 fn cells(step: &Step) -> [String; 4] {
     let time = format!("{:.3} s", step.time.as_secs_f64());
     [time, one_line(&step.actor), one_line(&step.action), one_line(&step.result)]
-}
-
-/// Joins the lines of user text, and escapes its control characters.
-pub(crate) fn one_line(text: &str) -> String {
-    escape::name(&Vec::from_iter(text.split_whitespace()).join(" "))
 }

@@ -12,7 +12,8 @@ use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue;
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::definition::expectation::{Count, Measure};
-use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::output::command_line;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::{Basis, LockVerdict, Standing, Verdicts, common_fences, unfinished_runs};
 use fencepost_scenarios::{Explanation, LinearizabilityCounts, Results, RowResult, Scenario};
 

@@ -1,10 +1,12 @@
 //! The parts from which each command builds its report, whatever the format. Text in them is plain:
 //! [`render`](crate::render) escapes it, so that no builder can forget to.
 
+pub mod step;
 mod test_suite;
 
+use step::Step;
+
 use crate::signal::{Label, Signal};
-use crate::story::Step;
 use crate::story::wording::instant;
 
 pub(crate) use test_suite::{Problem, TestStatus, TestSuite};

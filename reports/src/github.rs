@@ -7,6 +7,7 @@ use fencepost_scenarios::syntax::escape;
 
 use crate::document::{Block, Row};
 use crate::numbers::grouped;
+use crate::render::github::{escape_message, escape_property};
 use crate::render::markdown;
 use crate::review::answer;
 use crate::terminal::suite::{problems, whole_totals};
@@ -122,24 +123,6 @@ pub fn whole_annotations(Whole { report, designs, .. }: Whole<'_>) -> String {
         let _ = writeln!(text, "::warning title=fencepost::and {} more: see the summary", left_out + 1);
     }
     text
-}
-
-/// Returns the command that annotates one line of a file.
-pub(crate) fn line_annotation(level: &str, file: &str, line: usize, message: &str) -> String {
-    format!(
-        "::{level} file={},line={line},title=fencepost::{}\n",
-        escape_property(file),
-        escape_message(message)
-    )
-}
-
-fn escape_message(text: &str) -> String {
-    escape::terminal(text, false).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
-}
-
-/// Escapes a value before the `::` of a workflow command, where a colon or a comma would end it.
-fn escape_property(text: &str) -> String {
-    escape_message(text).replace(':', "%3A").replace(',', "%2C")
 }
 
 /// Truncates the summary to [`SUMMARY_MAX`] bytes at an item boundary, and appends a notice.

@@ -10,14 +10,16 @@ use fencepost_scenarios::batch::incident::shortlist::{Replies, Shortlist};
 use fencepost_scenarios::batch::incident::{Diagnosis, Suspect};
 use fencepost_scenarios::definition::incident::{Incident, Symptom};
 use fencepost_scenarios::failure::question::{Answer, Question};
-use fencepost_scenarios::output::command_line::{Program, replayable_file};
+use fencepost_scenarios::output::command_line::replayable_file;
+use fencepost_scenarios::syntax::shell::Program;
 
 use crate::document::{Block, CatalogueEntry, Section};
-use crate::numbers::{counted, long_time};
+use crate::numbers::{counted, exact, long_time};
 use crate::page::parts::{Headline, document};
 use crate::render;
-use crate::review::{exact, table, unbroken};
+use crate::review::table;
 use crate::signal::{Label, Signal};
+use crate::story::wording::unbroken;
 use cause::CauseText;
 use observation::Observation;
 

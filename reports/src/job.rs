@@ -10,19 +10,21 @@ mod conclusion;
 mod fixes;
 mod json;
 mod key_steps;
+mod mistake;
 mod sections;
 mod timeline;
 mod wording;
 
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::verdict::audit::Status;
 use fencepost_scenarios::verdict::job::{ConditionResult, Event, Finding, JobAudit, Location};
+use fencepost_scenarios::verdict::status::Status;
 use quick_junit::SerializeError;
 
-use crate::audit::{CheckOutcome, one_line};
+use crate::audit::CheckOutcome;
 use crate::document::{Problem, TestStatus, TestSuite};
 use crate::page::parts::{Headline, document};
-use crate::{github, render};
+use crate::render::{self, github};
+use crate::story::wording::one_line;
 use conclusion::Conclusion;
 
 /// The width of preformatted text in a file.

@@ -8,15 +8,16 @@ mod design;
 pub mod hunt;
 pub mod live;
 
+use fencepost_scenarios::RowResult;
 use fencepost_scenarios::batch::suite::{Outcome, Report, Trouble, Verdict, Whole};
-use fencepost_scenarios::definition::expectation::Property;
-use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::output::command_line;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::judge::Failure;
-use fencepost_scenarios::{RowResult, Scenario, fence_name};
 use quick_junit::SerializeError;
 
-use crate::document::{Problem, TestStatus, TestSuite};
+use crate::document::{TestStatus, TestSuite};
 use crate::render;
+use crate::terminal::test_case::{case_name, failed};
 
 /// Renders the report. Characters that XML forbids are removed.
 ///
@@ -62,11 +63,6 @@ fn test_suite(outcome: &Outcome, program: &Program) -> TestSuite {
     suite
 }
 
-/// Formats a name such as `redis, fence off, ledger`.
-fn case_name(row: &RowResult) -> String {
-    format!("{}, fence {}, {}", row.row.lock.name, fence_name(row.row.fence), row.row.workload.name)
-}
-
 /// Returns the status of a row. It passes only if it was judged and met an expectation, and is otherwise skipped.
 fn status(verdict: &Verdict, row: &RowResult, program: &Program) -> TestStatus {
     for fault in verdict.own_faults() {
@@ -96,19 +92,4 @@ fn status(verdict: &Verdict, row: &RowResult, program: &Program) -> TestStatus {
         return TestStatus::skipped(format!("reproduces: {}", reproduced.join(", ")));
     }
     TestStatus::PASSED
-}
-
-fn failed(scenario: &Scenario, failures: &[&Failure], program: &Program) -> TestStatus {
-    let found = |failure: &&Failure| {
-        format!("{}: {} expected, {} found", failure.key, failure.expected, failure.found)
-    };
-    let with_command = |failure: &&Failure| {
-        let replay =
-            failure.example.map(|example| command_line::replay(program, scenario, failure.row, example));
-        found(failure) + &replay.map(|command| format!("\n  {command}")).unwrap_or_default()
-    };
-    let is_safety = failures.iter().any(|failure| failure.property == Property::Safety);
-    let message = failures.iter().map(found).collect::<Vec<_>>().join("; ");
-    let details = failures.iter().map(with_command).collect::<Vec<_>>().join("\n");
-    TestStatus::Failed(Problem::new(if is_safety { "safety" } else { "liveness" }, message, Some(details)))
 }

@@ -19,13 +19,13 @@ use fencepost_scenarios::verdict::Case;
 use fencepost_scenarios::verdict::proof::{Narration, Theorem};
 use fencepost_scenarios::{Row, Scenario};
 
+use crate::cluster::{self, Cluster};
+use crate::document::step::{Emphasis, Step};
+use crate::scene::Scene;
+use crate::story::Story;
+use crate::story::proof::statement;
 pub use course::COURSE;
 use quiz::Cue;
-
-use crate::cluster::{self, Cluster};
-use crate::review::proof::statement;
-use crate::scene::Scene;
-use crate::story::{Emphasis, Step, Story};
 
 /// A lesson on one concept.
 #[derive(Clone, Copy, Debug)]

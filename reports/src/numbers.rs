@@ -1,7 +1,10 @@
 //! Formats counts, rates with their confidence intervals, and durations, and wraps text without separating a number
 //! from its unit.
 
-use fencepost_scenarios::Interval;
+use fencepost_scenarios::syntax::quantity::Kind;
+use fencepost_scenarios::{Interval, Span};
+
+use crate::story::wording::unbroken;
 
 /// Formats a number with thousands separators: `9,600`.
 pub fn grouped(number: u64) -> String {
@@ -117,6 +120,11 @@ pub(crate) fn with_units(text: &str) -> String {
         after_number = word.ends_with(|c: char| c.is_ascii_digit());
     }
     line
+}
+
+/// Formats a configured duration exactly.
+pub(crate) fn exact(ns: i64) -> String {
+    unbroken(&Span::exactly(ns).in_prose(Kind::Duration))
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ pub mod audit;
 mod chart;
 mod comparison;
 mod examples;
-mod exhibit;
+pub mod exhibit;
 mod failure_rates;
 pub mod histories;
 pub mod hunt;
@@ -18,7 +18,7 @@ pub mod matrix;
 mod messages;
 mod operations;
 mod pair;
-pub(crate) mod parts;
+pub mod parts;
 pub(crate) mod picture;
 pub mod review;
 mod rows;
@@ -34,23 +34,14 @@ use fencepost_models::workload::WorkloadInfo;
 
 use crate::scene::Scene;
 use crate::story::Story;
-use parts::Frame;
 
 pub use scenario::page;
 pub(crate) use scenario::{page_with, preview};
 
-/// The palette and timeline styles.
-const PICTURE: &str = include_str!("../templates/picture.css");
-const SCRIPT: &str = concat!(include_str!("../templates/panels.js"), include_str!("../templates/report.js"));
-
 /// Renders the timeline around a run's worst finding as a standalone SVG.
-pub fn picture(workload: &WorkloadInfo, header: &Header, entries: &[Entry], analysis: &Analysis) -> String {
+pub fn svg(workload: &WorkloadInfo, header: &Header, entries: &[Entry], analysis: &Analysis) -> String {
     let story = Story::new(workload, header, entries, analysis);
     let finding = story.finding(analysis);
     let step_times = story.steps().iter().map(|step| step.time_ns);
-    let scene = Scene::of(header, entries, analysis, finding, step_times);
-    let svg = picture::draw(&scene, picture::WIDE, "run");
-    // A standalone file must embed its styles.
-    let style = format!("<style>{PICTURE}svg {{ background: var(--back); }}</style>\n<title");
-    svg.replacen("<title", &style, 1) + "\n"
+    picture::standalone(&Scene::of(header, entries, analysis, finding, step_times))
 }

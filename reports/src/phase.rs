@@ -7,8 +7,9 @@ use std::collections::BTreeSet;
 
 use fencepost_scenarios::definition::expectation::Measure;
 use fencepost_scenarios::file::sweep::{Combination, Sweep};
-use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::output::command_line;
 use fencepost_scenarios::syntax::fence_names::fence_label;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::Phase;
 use fencepost_scenarios::{Results, RowResult};
 

@@ -24,9 +24,6 @@ mod sentences;
 mod tests;
 
 use fencepost_checker::history::FenceMode;
-use fencepost_models::client::lock::{DataPlacement, LockInfo};
-use fencepost_models::client::profile::Lifetime;
-use fencepost_scenarios::definition::design::server_of;
 use fencepost_scenarios::definition::storage::Storage;
 
 use crate::document::Block;
@@ -61,6 +58,16 @@ pub(crate) struct Code {
 }
 
 impl Recipe {
+    /// Returns the recipe for a row lock, or an advisory lock, that ends with the transaction that writes the data.
+    pub(crate) fn lock(storage: Storage, is_row_lock: bool) -> Option<Recipe> {
+        match (storage, is_row_lock) {
+            (Storage::Postgres, true) => Some(postgres::row_lock()),
+            (Storage::Postgres, false) => Some(postgres::transaction_lock()),
+            (Storage::Mysql, true) => Some(mysql::row_lock()),
+            _ => None,
+        }
+    }
+
     /// Returns the recipe for `fence`, or `None` if it is not among [`Storage::fences`].
     pub(crate) fn fence(storage: Storage, fence: FenceMode) -> Option<Recipe> {
         Some(match (storage, fence) {
@@ -81,18 +88,6 @@ impl Recipe {
             (Storage::Http, FenceMode::Idempotency) => http::key(),
             _ => return None,
         })
-    }
-
-    /// Returns the recipe for a lock that ends with the transaction that writes the data, or `None` for any other.
-    pub(crate) fn lock(lock: &LockInfo) -> Option<Recipe> {
-        let profile = lock.profile();
-        match (server_of(lock)?, profile.is_row_lock) {
-            _ if (lock.data, profile.lifetime) != (DataPlacement::WithLock, Lifetime::Transaction) => None,
-            (Storage::Postgres, true) => Some(postgres::row_lock()),
-            (Storage::Postgres, false) => Some(postgres::transaction_lock()),
-            (Storage::Mysql, true) => Some(mysql::row_lock()),
-            _ => None,
-        }
     }
 
     /// Returns the recipe that replaces a session's lock in a database.

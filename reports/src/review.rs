@@ -19,13 +19,12 @@ pub(crate) mod sizing;
 pub(crate) mod table;
 
 use fencepost_models::workload::WORKLOADS;
-use fencepost_scenarios::Span;
 use fencepost_scenarios::batch::review::{Failure, Review};
 use fencepost_scenarios::file::change::Change;
-use fencepost_scenarios::output::command_line::{Program, replayable_file};
-use fencepost_scenarios::syntax::quantity::Kind;
+use fencepost_scenarios::output::command_line::replayable_file;
+use fencepost_scenarios::syntax::shell::Program;
 
-use crate::story::wording::enumeration;
+use crate::story::wording::listed;
 
 pub use sizing::{Sizing, Usage};
 
@@ -102,18 +101,4 @@ pub fn advice(failure: &Failure) -> Vec<Change> {
 
 fn names<'r>(reviews: impl IntoIterator<Item = &'r Review>) -> String {
     listed(reviews.into_iter().map(|review| review.original.design.name()))
-}
-
-fn listed(items: impl IntoIterator<Item = impl Into<String>>) -> String {
-    enumeration(&Vec::from_iter(items.into_iter().map(Into::into)))
-}
-
-/// Formats a configured duration exactly.
-pub(crate) fn exact(ns: i64) -> String {
-    unbroken(&Span::exactly(ns).in_prose(Kind::Duration))
-}
-
-/// Replaces each space with a no-break space, so that the text is never wrapped.
-pub(crate) fn unbroken(text: &str) -> String {
-    text.replace(' ', "\u{a0}")
 }

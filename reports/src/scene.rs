@@ -3,8 +3,8 @@
 //! A [`Scene`] has one [`Lane`] for each node that is worth showing, with every interval clipped to the window. It is
 //! independent of the format in which it is drawn.
 
-mod details;
-mod recorded;
+pub(crate) mod details;
+pub(crate) mod recorded;
 
 use fencepost_checker::chronicle::Chronicle;
 use fencepost_checker::history::{Entry, Event, Header, Nemesis, NodeId, RefuseReason, Value};
@@ -48,7 +48,7 @@ pub(crate) struct Lane {
     pub(crate) writes: Vec<Write>,
     /// The time and client of each read that it served, after [`Scene::add_reads`].
     pub(crate) reads: Vec<(u64, String)>,
-    /// The intervals in which it led, with its role, after [`Scene::add_leaders`].
+    /// The intervals in which it led, with its role, in an interactive timeline.
     pub(crate) led: Vec<(Span, &'static str)>,
 }
 

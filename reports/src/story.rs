@@ -22,10 +22,12 @@ mod cast;
 pub(crate) mod cause;
 mod focus;
 mod fold;
+pub mod instruction;
 mod narrator;
 mod outcome;
 pub(crate) mod outline;
 mod plot;
+pub mod proof;
 pub(crate) mod remedy;
 mod sentences;
 mod servers;
@@ -46,6 +48,8 @@ use fencepost_scenarios::file::change::Change;
 use fencepost_scenarios::verdict::attribution::Attribution;
 use fencepost_scenarios::verdict::trial::Baseline;
 use fencepost_scenarios::verdict::{Case, Cause, Remedy};
+
+use crate::document::step::Step;
 
 pub use advice::{Advice, Flag};
 use focus::Focus;
@@ -81,43 +85,6 @@ pub struct Subject {
     pub of: u64,
     /// The kind of anomaly.
     pub kind: FindingKind,
-}
-
-/// One line of the story.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Step {
-    /// True time since the start of the run, in nanoseconds.
-    pub time_ns: u64,
-    /// The [`Entry::index`] of the described entry. For a summary, that of the first summarised action.
-    pub index: u64,
-    /// The name of the acting client, node or resource. Empty for a summary.
-    pub actor: String,
-    /// The event, as a clause that follows the actor's name.
-    pub text: String,
-    /// The significance of the event, or `None` if it needs no explanation.
-    pub note: Option<String>,
-    /// The highlighting to apply.
-    pub emphasis: Emphasis,
-}
-
-/// The role of a step in the story, which determines its highlighting.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Emphasis {
-    /// An ordinary event, shown for context.
-    Plain,
-    /// Several omitted events, condensed into one line.
-    Summary,
-    /// The start or end of an injected fault.
-    Fault,
-    /// A turning point, such as a second holder.
-    #[doc(alias = "TurningPoint")]
-    Turn,
-    /// A data anomaly: a debit is overwritten or charged twice.
-    #[doc(alias = "Anomaly")]
-    Harm,
-    /// An anomaly prevented by a fence or a lease check.
-    #[doc(alias = "Prevented")]
-    Averted,
 }
 
 /// A heading and its paragraphs.

@@ -23,3 +23,4 @@ pub mod check;
 mod notes;
 mod progress;
 pub(crate) mod rows;
+pub mod test_case;

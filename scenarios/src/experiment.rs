@@ -52,13 +52,16 @@ pub(crate) struct Experiment {
 }
 
 /// The reason why an experiment could not be prepared.
-#[derive(Debug)]
-pub(crate) enum ExperimentError {
+#[derive(Debug, thiserror::Error)]
+pub enum ExperimentError {
     /// The design's settings make the scenario invalid.
+    #[error("{0}")]
     Invalid(String),
     /// A run that measures the design failed.
+    #[error(transparent)]
     Run(RunError),
     /// A signal stopped those runs.
+    #[error("interrupted")]
     Interrupted,
 }
 
@@ -117,4 +120,11 @@ impl Design {
             _ => Ok(()),
         }
     }
+}
+
+/// Returns the scenario from which a hunt starts if the user names none.
+pub fn defaults() -> Scenario {
+    let text =
+        "format = 1\ntitle = \"Hunt\"\ndescription = \"Hunt\"\nlocks = \"redis\"\n[parameters]\njobs = 2\n";
+    Scenario::parse("hunt", "hunt", text).expect("the scenario is valid")
 }

@@ -132,8 +132,6 @@ pub struct Failure {
     /// Whether it stops work although no grant is in the way, as when clients stop competing for the lock. A narrative
     /// then names this failure, and not the holder for which a client waited.
     pub needs_no_grant: bool,
-    /// Its form in a job audit, if one can find it.
-    in_job: Option<JobView>,
 
     /// A noun phrase. Only a failure that a diagnosis tries needs this and the following fields.
     title: &'static str,
@@ -164,15 +162,6 @@ pub struct Failure {
 /// A function that returns the forms of a failure. One that the design cannot take is `None`.
 type Staging = fn(&Stage) -> Vec<Option<Form>>;
 
-/// The words of a job audit for a failure.
-#[derive(Clone, Copy)]
-struct JobView {
-    /// The released name in `fencepost.job-audit/1`.
-    name: &'static str,
-    /// A sentence, in which each `{}` stands for a lock, a table or a key of the job.
-    finding: &'static str,
-}
-
 /// What a team can do about a failure itself, as opposed to its effects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Removal {
@@ -191,7 +180,6 @@ impl Failure {
             description,
             fix,
             needs_no_grant: false,
-            in_job: None,
             title: "",
             evidence: "",
             reword: |_, _| {},

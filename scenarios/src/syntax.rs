@@ -5,6 +5,8 @@ pub(crate) mod cron;
 pub(crate) mod distinct;
 pub mod escape;
 pub mod fence_names;
+pub mod key;
+pub mod load;
 pub(crate) mod lock_names;
 pub mod nearest;
 pub mod quantity;

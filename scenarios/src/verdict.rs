@@ -35,8 +35,9 @@ pub mod incident;
 pub mod job;
 pub mod judge;
 pub(crate) mod nature;
+pub mod outage;
 mod phase;
-mod progress;
+pub mod progress;
 pub mod proof;
 pub mod requirement;
 mod row;
@@ -45,6 +46,7 @@ pub(crate) mod safeguards;
 pub(crate) mod search;
 pub mod stall;
 mod standing;
+pub mod status;
 pub mod symptom;
 pub mod trial;
 

@@ -16,7 +16,8 @@ use fencepost_reports::numbers::wrapped;
 use fencepost_reports::{junit, page, terminal};
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::syntax::nearest::did_you_mean;
-use fencepost_scenarios::verdict::audit::{Audit, Check, Status};
+use fencepost_scenarios::verdict::audit::{Audit, Check};
+use fencepost_scenarios::verdict::status::Status;
 
 use super::interrupt::{self, INTERRUPTED};
 use super::output::{Flag, NO_INPUTS, Outputs};

@@ -13,10 +13,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use fencepost_scenarios::batch::hunt::{
-    self, Allowance, Budget, Hunt, MAX_FAULTS, Property, Report, Request,
-};
+use fencepost_scenarios::batch::hunt::{Allowance, Budget, Hunt, MAX_FAULTS, Property, Report, Request};
 use fencepost_scenarios::batch::shard::Shard;
+use fencepost_scenarios::experiment;
 
 use super::output::Flag;
 use super::screen::Screen;
@@ -136,8 +135,8 @@ fn prepare(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Hunt> {
         None => {
             let locks =
                 Vec::from_iter(arguments.library.as_deref().and_then(fencepost_models::catalogue::lock));
-            let set = overrides::to_parameters(&hunt::defaults(), &arguments.set, &locks)?;
-            overrides::with_overrides(hunt::defaults(), &set)?
+            let set = overrides::to_parameters(&experiment::defaults(), &arguments.set, &locks)?;
+            overrides::with_overrides(experiment::defaults(), &set)?
         }
     };
     let mut request = Request::default();

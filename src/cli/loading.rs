@@ -5,9 +5,9 @@ use std::path::Path;
 use anyhow::bail;
 use fencepost_models::catalogue;
 use fencepost_scenarios::Scenario;
-use fencepost_scenarios::file::builtin::{self, LoadError};
-use fencepost_scenarios::file::folder;
+use fencepost_scenarios::file::{builtin, folder};
 use fencepost_scenarios::output::command_line;
+use fencepost_scenarios::syntax::load::LoadError;
 
 use super::overrides::{to_parameters, with_overrides};
 use super::screen::Screen;

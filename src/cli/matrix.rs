@@ -7,7 +7,8 @@ use fencepost_reports::page::matrix::page;
 use fencepost_reports::terminal::matrix::{View, text};
 use fencepost_reports::terminal::pace::Work;
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::batch::matrix::{self, DUPLICATES, Document, Matrix, Part, SEEDS};
+use fencepost_scenarios::batch::matrix::{self, Document, Matrix, Part, SEEDS};
+use fencepost_scenarios::verdict::progress::DUPLICATES;
 
 use super::output::{Flag, NO_INPUTS, Outputs};
 use super::screen::Screen;

@@ -14,7 +14,7 @@ use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_reports::numbers::wrapped;
-use fencepost_reports::page::picture;
+use fencepost_reports::page;
 use fencepost_reports::story::{Story, listed};
 use fencepost_reports::{perfetto, terminal};
 use fencepost_scenarios::definition::fault::strike::can_strike;
@@ -283,7 +283,7 @@ fn render(
     screen: &mut Screen,
 ) -> anyhow::Result<Vec<String>> {
     let Replay { heading, workload, header, entries, analysis, story } = replay;
-    outputs.write(Flag::Svg, screen, || picture(workload, header, entries, analysis));
+    outputs.write(Flag::Svg, screen, || page::svg(workload, header, entries, analysis));
     outputs.write(Flag::Perfetto, screen, || perfetto::trace(header, entries, analysis));
     if let Some(number) = arguments.finding {
         ensure_finding(number, analysis)?;

@@ -139,7 +139,10 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         if let Some((pauses, _)) = &observed {
             spinner.set_message("replaying the pauses");
             let leases_ns = arguments.pauses.leases_ns(design, pauses);
-            curves.push((design.clone(), design.size_lease(&leases_ns, &pauses.durations_ns, &options)?));
+            curves.push((
+                design.clone(),
+                review::size_lease(design, &leases_ns, &pauses.durations_ns, &options)?,
+            ));
         }
         Ok(())
     });

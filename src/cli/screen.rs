@@ -9,8 +9,8 @@ use clap::ValueEnum;
 use fencepost_logs::secrets::Secrets;
 use fencepost_reports::numbers::wrapped;
 use fencepost_reports::terminal::pace::Work;
-use fencepost_scenarios::output::command_line::Program;
 use fencepost_scenarios::syntax::escape;
+use fencepost_scenarios::syntax::shell::Program;
 use terminal_size::Width;
 
 use super::program;

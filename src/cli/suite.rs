@@ -15,8 +15,8 @@ use fencepost_scenarios::batch::suite::{
     self, DesignOutcome, Document, Entry, Outcome, Part, Report, Status, Trouble,
 };
 use fencepost_scenarios::execution::runner::{Options, RunError};
-use fencepost_scenarios::file::builtin::LoadError;
 use fencepost_scenarios::file::folder;
+use fencepost_scenarios::syntax::load::LoadError;
 
 use super::output::{Flag, Outputs};
 use super::screen::Screen;

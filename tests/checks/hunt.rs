@@ -197,9 +197,10 @@ fn shards_threads_and_resumption_give_the_same_bytes() {
 fn an_interrupted_hunt_keeps_its_findings_and_resumes() {
     use std::sync::atomic::{AtomicBool, Ordering};
 
-    use fencepost_scenarios::batch::hunt::{Budget, Hunt, Report, Request, defaults};
+    use fencepost_scenarios::batch::hunt::{Budget, Hunt, Report, Request};
     use fencepost_scenarios::batch::shard::Shard;
     use fencepost_scenarios::execution::runner::Options;
+    use fencepost_scenarios::experiment::defaults;
 
     static STOP: AtomicBool = AtomicBool::new(false);
     let (hunt, budget) = (Hunt::new(&defaults(), &Request::new("redis-naive")).unwrap(), Budget::Trials(100));

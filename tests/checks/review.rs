@@ -21,7 +21,7 @@ use fencepost_scenarios::Exit;
 use fencepost_scenarios::batch::review::{Assessment, Design, Outcome, Review};
 use fencepost_scenarios::definition::selection::RowFilter;
 use fencepost_scenarios::execution::runner::Options;
-use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::shell::Program;
 use serde_json::Value;
 
 use crate::support::review::{Stage, shared_review};

@@ -31,7 +31,7 @@ use fencepost_scenarios::definition::expectation::{Count, Party};
 use fencepost_scenarios::definition::selection::Selection;
 use fencepost_scenarios::execution::runner::{Options, run_scenario};
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::judge;
 use fencepost_scenarios::{Exit, Results, RowResult, fence_name};
 

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use fencepost::prelude::*;
-use fencepost_scenarios::batch::hunt::{Budget, Finding, Hunt, Nature, Property, Request, defaults};
+use fencepost_scenarios::batch::hunt::{Budget, Finding, Hunt, Nature, Property, Request};
 use fencepost_scenarios::batch::shard::Shard;
 use fencepost_scenarios::execution::runner::Options;
+use fencepost_scenarios::experiment::defaults;
 
 const BUG: Setting = Setting::choice(
     "subtle_bug",

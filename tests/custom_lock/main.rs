@@ -24,8 +24,8 @@ use fencepost_scenarios::definition::parameters::{KNOWN, known};
 use fencepost_scenarios::definition::selection::Selection;
 use fencepost_scenarios::execution::runner::{Options, run_scenario, run_seed};
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::output::command_line::Program;
 use fencepost_scenarios::output::saved::SavedRun;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::{Row, Scenario, Verdict};
 
 const TAKEOVER: Setting =
@@ -103,7 +103,8 @@ fn the_headline_scenarios_and_the_matrix_inject_their_faults() {
 
 #[test]
 fn a_hunt_breaks_it_and_reports_a_panic_with_its_scenario() {
-    use fencepost_scenarios::batch::hunt::{Budget, Hunt, Request, defaults};
+    use fencepost_scenarios::batch::hunt::{Budget, Hunt, Request};
+    use fencepost_scenarios::experiment::defaults;
 
     static FRAGILE: Family = Family {
         name: "fragile",

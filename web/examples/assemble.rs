@@ -4,11 +4,11 @@ use std::{env, fs, io};
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use fencepost_reports::page::stage;
+use fencepost_reports::page::parts;
 use sha2::{Digest, Sha256};
 
 const SCRIPTS: [&str; 6] = [
-    stage::SCRIPT,
+    parts::STAGE_SCRIPT,
     include_str!("../page/dom.js"),
     include_str!("../page/engine.js"),
     include_str!("../page/faults.js"),
@@ -20,7 +20,8 @@ fn main() -> io::Result<()> {
     let [_, engine, page] = &Vec::from_iter(env::args_os())[..] else {
         return Err(io::Error::other("usage: assemble ENGINE.wasm.gz PAGE.html"));
     };
-    let (style, script) = ([stage::STYLE, include_str!("../page/playground.css")].concat(), SCRIPTS.concat());
+    let (style, script) =
+        ([parts::STAGE_STYLE, include_str!("../page/playground.css")].concat(), SCRIPTS.concat());
     let hash = |text| BASE64_STANDARD.encode(Sha256::digest(text));
     // No source names a host, so the page cannot make a request. The worker inherits the policy.
     let policy = format!(

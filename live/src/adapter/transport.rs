@@ -168,7 +168,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::adapter::shell;
+    use crate::process::shell;
 
     #[test]
     fn a_hang_is_an_error_but_a_pause_is_not() {

@@ -7,7 +7,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use fencepost_scenarios::verdict::audit::{Behaviour, Check, CheckResult, LossDetection, Status};
+use fencepost_scenarios::verdict::audit::{Behaviour, Check, CheckResult, LossDetection};
+use fencepost_scenarios::verdict::status::Status;
 
 use super::experiment::{Experiment, Outage};
 use super::log::{A, B, Log, Mark, Phase};

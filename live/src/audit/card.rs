@@ -8,7 +8,9 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use fencepost_scenarios::verdict::audit::{Check, CheckResult, Status, Step};
+use fencepost_logs::secrets::Secrets;
+use fencepost_scenarios::verdict::audit::{Audit, Check, CheckResult, Step};
+use fencepost_scenarios::verdict::status::Status;
 
 use super::experiment::{ElectionFault, Experiment, Usage};
 use super::log::{A, B, Phase};
@@ -250,4 +252,17 @@ fn fencing(profile: &Profile) -> CheckResult {
     let explanation =
         format!("{limit}, and this client has no token by which a resource could reject the stale holder.");
     CheckResult::new(Check::Fencing, Status::Failed, explanation)
+}
+
+/// Redacts the texts of a library's audit that can quote the client or its requests.
+pub(crate) fn redact(audit: &mut Audit, secrets: &mut Secrets) {
+    let Audit { library, results, trace, adapter_errors, notes, .. } = audit;
+    let (mut texts, mut steps) = (vec![library], Vec::from_iter(trace));
+    texts.extend(adapter_errors.iter_mut().map(|(message, _)| message).chain(notes));
+    for result in results {
+        texts.push(&mut result.explanation);
+        steps.extend(&mut result.evidence);
+    }
+    texts.extend(steps.into_iter().flat_map(|Step { action, result, .. }| [action, result]));
+    secrets.redact_all(texts);
 }

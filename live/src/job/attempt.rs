@@ -21,8 +21,9 @@ use super::repetition::{EarlySeries, audit_after_runs, audit_later_runs, period_
 use super::search::{Scope, SearchResult};
 use super::servers::handshake::{Handshakes, UnsupportedFeature};
 use super::variants::{Variant, audit_variants, effective, search_on};
+use crate::job::error::Error;
+use crate::process::Error as ProcessError;
 use crate::process::lock;
-use crate::{Error, ProcessError};
 
 /// The verdict, and the search's result for each variant that was tested.
 type Judged = Result<(JobAudit, Vec<SearchResult>), Error>;

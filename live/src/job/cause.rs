@@ -124,7 +124,7 @@ impl Inquiry<'_, '_> {
 
     /// Fails if the job must not be run again.
     fn require_further_runs(&self) -> Result<(), Abort> {
-        if self.may_run { Ok(()) } else { Err(crate::Error::Interrupted.into()) }
+        if self.may_run { Ok(()) } else { Err(crate::job::error::Error::Interrupted.into()) }
     }
 
     fn add_order(&mut self, order: &Order) -> Result<(), Abort> {

@@ -27,9 +27,9 @@ mod second_item;
 mod section;
 
 use fencepost_scenarios::definition::job::{Condition, Job};
-use fencepost_scenarios::verdict::audit::Status;
 use fencepost_scenarios::verdict::fix::{Fix, FixStatus};
 use fencepost_scenarios::verdict::job::{Finding, JobAudit};
+use fencepost_scenarios::verdict::status::Status;
 
 use self::assessment::Assessment;
 use self::candidates::Candidate;
@@ -41,7 +41,7 @@ use super::repetition::{EarlySeries, audit_later_runs};
 use super::search::{Scope, SearchResult};
 use super::servers::relay::Relays;
 use super::variants::{Variant, audit_variants, effective, search_on};
-use crate::Error;
+use crate::job::error::Error;
 
 /// An audit that has failed, and the means to repeat it.
 pub(crate) struct FixSearch<'s, 'a> {

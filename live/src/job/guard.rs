@@ -52,10 +52,10 @@ use fencepost_scenarios::verdict::contact::{Actor, Contact};
 use fencepost_scenarios::verdict::job::Obstacle;
 
 use super::servers::schema::Schema;
-use crate::Error;
 use crate::intercept::change::{Change, Ruling};
 use crate::intercept::sockets::{all_receivers, canonical};
 use crate::intercept::{Address, Attempt, Interceptor, Policy, Unwatchable};
+use crate::job::error::Error;
 use crate::process::{self, Context, Process, child_above, lock};
 use files::{Files, Outcome};
 use rules::{Rules, program_of};

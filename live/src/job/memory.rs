@@ -12,7 +12,7 @@ use super::execution::testbed::Testbed;
 use super::record::JOB;
 use super::record::serial::{Order, SerialRuns};
 use super::runner::{Abort, Purpose, Runner};
-use crate::Error;
+use crate::job::error::Error;
 
 /// Returns the names of the values that `normaliser` masks, although they repeat if each run of the selected variant
 /// has a new service. Encoded values are not examined, because nearly every framework has one in its sessions.

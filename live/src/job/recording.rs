@@ -20,7 +20,7 @@ use super::comparison::profile::Profile;
 use super::record::serial::{Order, SerialRun};
 use super::record::{ServerInfo, Trial};
 use super::runner::{Abort, Experiment, Purpose, Runner};
-use crate::Error;
+use crate::job::error::Error;
 use crate::process::Context;
 
 /// The variable with the path of a new file for the recording. Nothing in it is redacted, and its format can

@@ -13,8 +13,8 @@ use std::slice;
 use std::time::Duration;
 
 use fencepost_scenarios::definition::job::{Allowance, Condition, Job, Schedule};
-use fencepost_scenarios::verdict::audit::Status;
 use fencepost_scenarios::verdict::job::{ConditionResult, JobAudit, Obstacle};
+use fencepost_scenarios::verdict::status::Status;
 
 use self::boundary::{RUNS_MAX, Series};
 use self::second_runs::first_runs_to_try;
@@ -29,7 +29,7 @@ use super::runner::{Abort, Purpose, Runner};
 use super::search::later_runs::has_later_path;
 use super::search::{Scope, SearchResult};
 use super::variants::{Variant, audit_variants, merge, search_on};
-use crate::Error;
+use crate::job::error::Error;
 
 /// The time beyond that of usual runs after which a waiting instance has hung, where a series has shown that one does.
 const HANG_MARGIN: Duration = Duration::from_secs(3);

@@ -13,7 +13,8 @@ use super::comparison::profile::Profile;
 use super::record::exchange::RequestId;
 use super::record::serial::{Order, SerialRun, SerialRuns};
 use super::record::{Program, ServerInfo, Trial};
-use crate::{Error, process};
+use crate::job::error::Error;
+use crate::process;
 
 /// The reason why a run has no result.
 pub(crate) enum Abort {

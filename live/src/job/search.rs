@@ -67,7 +67,7 @@ use super::record::serial::SerialRuns;
 use super::record::state::Place;
 use super::record::{B, Ending, Record, ServerInfo, Trial, Wait};
 use super::runner::{Abort, Experiment, Runner};
-use crate::Error;
+use crate::job::error::Error;
 
 /// The state of a search on one set of prepared data.
 pub(crate) struct Search<'s> {

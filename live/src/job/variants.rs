@@ -7,15 +7,15 @@
 use std::collections::BTreeSet;
 
 use fencepost_scenarios::definition::job::{Job, Schedule};
-use fencepost_scenarios::verdict::audit::Status;
 use fencepost_scenarios::verdict::job::{ConditionResult, JobAudit, Variety};
+use fencepost_scenarios::verdict::status::Status;
 
 use super::execution::parallel::SpareWork;
 use super::execution::placeholder::has_placeholders;
 use super::execution::testbed::Testbed;
 use super::recording::{RECORD_TO, Recording};
 use super::search::{Scope, SearchResult, run_search};
-use crate::Error;
+use crate::job::error::Error;
 
 /// A job with one choice of values for its second instance.
 pub(crate) struct Variant {

@@ -9,7 +9,7 @@ use crate::server::{Cluster, Config, Kind};
 use rustix::process::{Signal, getpid, kill_process};
 
 use crate::adapter::tests::{READY, setup, spawn};
-use crate::server::tests::eventually;
+use crate::process::eventually;
 
 const ENDING: &str = "FENCEPOST_TEST_ENDING";
 

@@ -6,23 +6,14 @@ mod recipes;
 mod standby;
 
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use fencepost_scenarios::Scenario;
 
-use crate::adapter::{Adapter, Launch, RequestOutcome, SHIPPED, Setup, Shipped};
-use crate::server::{Cluster, Config, Fault, Kind, Peer, Persistence};
-
 use crate::adapter::tests::setup;
-
-#[track_caller]
-pub(crate) fn eventually(goal: &str, mut is_reached: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !is_reached() {
-        assert!(start.elapsed() < Duration::from_secs(40), "timed out: {goal}");
-        thread::sleep(Duration::from_millis(50));
-    }
-}
+use crate::adapter::{Adapter, Launch, RequestOutcome, SHIPPED, Setup, Shipped};
+use crate::process::eventually;
+use crate::server::{Cluster, Config, Fault, Kind, Peer, Persistence};
 
 /// Returns a scenario with one row, in which to look up a model's prediction.
 fn scenario(lock: &str, parameters: &str, faults: &str) -> Scenario {

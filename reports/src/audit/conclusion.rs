@@ -5,6 +5,7 @@ use fencepost_scenarios::verdict::audit::{Audit, CheckResult, Severity};
 
 use super::known::{Classification, Kind, noun};
 use super::{CheckOutcome, relevant};
+use crate::audit::outcome::outcome_of;
 use crate::numbers::counted;
 use crate::signal::Signal;
 use crate::story::wording::enumeration;
@@ -137,7 +138,7 @@ fn scope(audit: &Audit, signal: Signal) -> String {
 
 fn results<'a>(audit: &'a Audit, outcome: CheckOutcome, severities: &[Severity]) -> Vec<&'a CheckResult> {
     let is_wanted = |result: &&CheckResult| {
-        CheckOutcome::of(result, audit) == outcome && severities.contains(&result.check.severity())
+        outcome_of(result, audit) == outcome && severities.contains(&result.check.severity())
     };
     relevant(audit).filter(is_wanted).collect()
 }

@@ -9,7 +9,8 @@ mod settings;
 use fencepost_scenarios::batch::review::Design;
 use fencepost_scenarios::definition::selection::RowFilter;
 use fencepost_scenarios::definition::server::AuditServer;
-use fencepost_scenarios::verdict::audit::{Audit, Check, Status};
+use fencepost_scenarios::verdict::audit::{Audit, Check};
+use fencepost_scenarios::verdict::status::Status;
 
 use super::{Card, measured};
 use crate::numbers::wrapped;

@@ -5,7 +5,9 @@ use std::time::Duration;
 use fencepost_scenarios::verdict::audit::{Audit, Behaviour, CheckResult, LossDetection, Severity, Step};
 use serde_json::{Value, json};
 
-use super::{CheckOutcome, Classification, Conclusion, measured, one_line, outcome};
+use super::{Classification, Conclusion, measured, outcome};
+use crate::audit::outcome::outcome_of;
+use crate::story::wording::one_line;
 
 /// Renders an audit as JSON.
 pub fn json(audit: &Audit) -> String {
@@ -43,7 +45,7 @@ fn check(result: &CheckResult, audit: &Audit) -> Value {
             _ => "caution",
         },
         "claim": result.check.claim(),
-        "status": CheckOutcome::of(result, audit).status_name(),
+        "status": outcome_of(result, audit).status_name(),
         "allowed": result.is_allowed,
         "explanation": outcome::explanation(result, audit),
         "evidence": steps(&result.evidence),

@@ -2,10 +2,11 @@
 
 use std::sync::LazyLock;
 
-use fencepost_scenarios::verdict::audit::{Audit, CheckResult, Status};
+use fencepost_scenarios::verdict::audit::{Audit, CheckResult};
+use fencepost_scenarios::verdict::status::Status;
 use serde::{Deserialize, Serialize};
 
-use super::one_line;
+use crate::story::wording::one_line;
 
 static KNOWN: LazyLock<Known> =
     LazyLock::new(|| toml::from_str(include_str!("known.toml")).expect("a test parses the embedded file"));

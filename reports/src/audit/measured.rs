@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use fencepost_scenarios::verdict::audit::{Audit, Check, LossDetection, Status};
+use fencepost_scenarios::verdict::audit::{Audit, Check, LossDetection};
+use fencepost_scenarios::verdict::status::Status;
 
 use crate::story::wording::enumeration;
 

@@ -16,8 +16,7 @@ use super::advice::names;
 use crate::conclusion::availability::{has_notable_outage, longest};
 use crate::conclusion::{anomaly_name, either, listed};
 use crate::document::{Block, Column, Grid};
-use crate::numbers::{grouped, with_units};
-use crate::review::exact;
+use crate::numbers::{exact, grouped, with_units};
 use crate::signal::{Label, Signal};
 use crate::story::wording::{capitalised, enumeration};
 

@@ -19,10 +19,11 @@ use fencepost_scenarios::verdict::incident::Misfit;
 use super::time;
 use crate::document::{Block, Section, Term};
 use crate::grouping::group;
-use crate::numbers::counted;
-use crate::review::{changes, exact, unbroken};
+use crate::numbers::{counted, exact};
+use crate::review::changes;
 use crate::story::cause::needs;
-use crate::story::wording::capitalised;
+use crate::story::instruction;
+use crate::story::wording::{capitalised, unbroken};
 
 /// The most instructions that are offered for one cause.
 const FIXES_MAX: usize = 2;
@@ -139,7 +140,7 @@ impl CauseText<'_> {
         let settings = fixes.iter().flat_map(|fix| fix.change.parts()).filter(|_| self.is_outage());
         for change in settings {
             let Change::Set(name, _) = change else { continue };
-            let cost = changes::cost(self.diagnosis.design.row().lock, name).map(str::to_owned);
+            let cost = instruction::cost(self.diagnosis.design.row().lock, name).map(str::to_owned);
             sentences.extend(cost.filter(|cost| !sentences.contains(cost)));
         }
         if sentences.is_empty() { self.last_resort(run) } else { sentences.join(" ") }
@@ -179,7 +180,7 @@ impl CauseText<'_> {
         let Diagnosis { design, lease_ns, .. } = self.diagnosis;
         let lease = match lease_ns {
             0 if !design.row().lock.profile().lifetime.is_database_session() => "the lease".to_owned(),
-            0 => match changes::idle_timeouts(design.row().lock) {
+            0 => match instruction::idle_timeouts(design.row().lock) {
                 Some(names) => format!("the server's idle timeout ({names})"),
                 None => "the server's idle timeout".to_owned(),
             },
@@ -241,7 +242,7 @@ impl CauseText<'_> {
     /// Words a tested change as an instruction, with a warning if its value suits only the simulated runs.
     fn action(&self, change: &Change) -> String {
         let mechanism = self.suspect.run().and_then(|run| run.mechanism);
-        let action = changes::action(self.diagnosis.design.row().lock, change);
+        let action = instruction::action(self.diagnosis.design.row().lock, change);
         match change {
             Change::Set("lease", _) if !self.is_outage() => format!(
                 "{action}, which is twice the longest job (a longer one breaks it again, and a crash blocks the lock for as long)"

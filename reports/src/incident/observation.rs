@@ -5,12 +5,12 @@ use fencepost_scenarios::batch::incident::Diagnosis;
 use fencepost_scenarios::batch::incident::shortlist::{Replies, Shortlist};
 use fencepost_scenarios::definition::incident::Symptom;
 use fencepost_scenarios::failure::question::{Answer, LockState, Question};
-use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::shell::Program;
 
 use super::IncidentReport;
 use super::inspection::{Inspection, Recovery};
 use crate::document::{Block, Section};
-use crate::review::exact;
+use crate::numbers::exact;
 
 const SECOND_NS: u64 = 1_000_000_000;
 

@@ -7,14 +7,15 @@ use fencepost_scenarios::batch::incident::{Diagnosis, Status};
 use fencepost_scenarios::definition::incident::Symptom;
 use fencepost_scenarios::definition::server::AuditServer;
 use fencepost_scenarios::file::own_names::own_name;
-use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::incident::Misfit;
 
 use super::cause::CauseText;
 use super::time;
 use crate::conclusion::either;
 use crate::document::Block;
-use crate::review::{caveats, exact};
+use crate::numbers::exact;
+use crate::review::caveats;
 use crate::story::wording::capitalised;
 
 /// States which causes fit the team's answers but are excluded by its lease, and by which bound.
@@ -93,7 +94,8 @@ pub(super) fn assumed(diagnosis: &Diagnosis) -> Vec<String> {
 
 /// Offers the audits that work for this lock. `adapter` is the one that is shipped for its library.
 pub(super) fn audits(lock: &LockInfo, program: &Program, adapter: Option<&str>) -> Block {
-    let server = AuditServer::of(lock);
+    // A deployment without a server of its own, such as Patroni, runs the same clients as a single server.
+    let server = AuditServer::named(lock.family.name).or_else(|| AuditServer::named(lock.profile().storage?));
     let job = server.filter(|server| server.runs_jobs()).map(|_| {
         ("If no cause is confirmed, test your own code", format!("{program} audit --job 'COMMAND'"))
     });

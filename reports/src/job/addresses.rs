@@ -6,8 +6,7 @@ use fencepost_scenarios::syntax::shell::quoted;
 use fencepost_scenarios::verdict::contact::{Access, Actor, Contact};
 use fencepost_scenarios::verdict::job::{JobAudit, advice_on_write};
 
-use crate::audit::one_line;
-use crate::story::wording::enumeration;
+use crate::story::wording::{enumeration, one_line};
 
 const POSSIBLE_CAUSE: &str = " That may be the cause of the failure below.";
 

@@ -2,11 +2,11 @@
 
 use fencepost_scenarios::definition::job::Condition;
 use fencepost_scenarios::definition::storage::Storage;
-use fencepost_scenarios::failure::views::JobWording;
 use fencepost_scenarios::verdict::fix::{Anomaly, Cycle};
 use fencepost_scenarios::verdict::job::{Finding, Harm, Mistake};
 
-use crate::audit::one_line;
+use crate::job::mistake::JobWording;
+use crate::story::wording::one_line;
 
 /// Returns the name of an anomaly in JSON, and in a sentence.
 pub(super) fn anomaly_names(anomaly: Anomaly) -> [&'static str; 2] {

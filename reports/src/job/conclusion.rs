@@ -2,16 +2,15 @@
 
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::definition::job::{Allowance, Condition, Job};
-use fencepost_scenarios::verdict::audit::Status;
 use fencepost_scenarios::verdict::job::{ConditionResult, Difference, Finding, Harm, JobAudit, Variety};
+use fencepost_scenarios::verdict::status::Status;
 
 use super::addresses;
 use super::cause::cause;
 use super::wording::{decisive, difference, headline, message};
-use crate::audit::one_line;
 use crate::numbers::counted;
 use crate::signal::Signal;
-use crate::story::wording::enumeration;
+use crate::story::wording::{enumeration, one_line};
 
 /// A verdict in words. The reason and the advice can be empty.
 pub(super) struct Conclusion {

@@ -2,17 +2,17 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::definition::storage::Storage;
-use fencepost_scenarios::verdict::audit::Status;
 use fencepost_scenarios::verdict::fix::{Anomaly, Fix, FixStatus};
 use fencepost_scenarios::verdict::job::{Finding, Harm, JobAudit, Mistake};
+use fencepost_scenarios::verdict::status::Status;
 
 use super::cause::advice;
 use super::wording::decisive;
-use crate::audit::one_line;
 use crate::document::Block;
 use crate::recipe::Recipe;
 use crate::render;
 use crate::signal::{Label, Signal};
+use crate::story::wording::one_line;
 
 /// The width at which SQL is broken.
 const SQL_WIDTH: usize = 72;

@@ -2,8 +2,8 @@
 //!
 //! `docs/schemas/job-audit.schema.json` describes the fields, which are added, never renamed or reused.
 
+use crate::job::mistake::JobWording;
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::failure::views::JobWording;
 use fencepost_scenarios::verdict::contact::{Access, Actor, Contact};
 use fencepost_scenarios::verdict::fix::{Cycle, Fix, FixStatus};
 use fencepost_scenarios::verdict::job::{

@@ -12,7 +12,7 @@ use fencepost_scenarios::syntax::escape::shorten;
 use fencepost_scenarios::verdict::job::{Event, EventKind, Location, StaleValue};
 
 use super::sections::actor;
-use crate::audit::one_line;
+use crate::story::wording::one_line;
 
 /// The width of the actor and the number before each step.
 const MARGIN: usize = 7;

@@ -7,11 +7,10 @@ use fencepost_scenarios::verdict::job::{
 
 use super::conclusion::Conclusion;
 use super::{FILE_WIDTH, JobCard, cause, fixes, key_steps, timeline, wording};
-use crate::audit::one_line;
 use crate::document::{Block, CheckRow};
 use crate::numbers::counted;
 use crate::signal::Label;
-use crate::story::wording::enumeration;
+use crate::story::wording::{enumeration, one_line};
 
 const DIFFERENCES_SHOWN: usize = 6;
 

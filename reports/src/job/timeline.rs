@@ -8,8 +8,8 @@ use fencepost_scenarios::syntax::escape::shorten;
 use fencepost_scenarios::verdict::job::{Event, EventKind};
 
 use super::sections::{action, actor};
-use crate::audit::one_line;
 use crate::page::picture::escaped;
+use crate::story::wording::one_line;
 
 /// The height of a row. All sizes are in pixels.
 const ROW: usize = 22;

@@ -4,12 +4,12 @@ use fencepost_scenarios::Exit;
 use fencepost_scenarios::definition::job::{Allowance, Condition};
 use fencepost_scenarios::definition::storage::Storage;
 use fencepost_scenarios::syntax::escape::shorten;
-use fencepost_scenarios::verdict::audit::Status;
 use fencepost_scenarios::verdict::fix::Anomaly;
 use fencepost_scenarios::verdict::job::{ConditionResult, Difference, Finding, Harm, JobAudit};
+use fencepost_scenarios::verdict::status::Status;
 
-use crate::audit::one_line;
 use crate::numbers::counted;
+use crate::story::wording::one_line;
 
 /// The characters shown of one value, and the names shown of one list.
 const VALUE_WIDTH: usize = 160;

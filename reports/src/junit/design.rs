@@ -3,7 +3,7 @@
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::batch::review::Review;
 use fencepost_scenarios::batch::suite::DesignOutcome;
-use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::shell::Program;
 
 use crate::document::{Problem, TestStatus, TestSuite};
 use crate::review::{answer, findings, table};

@@ -1,14 +1,14 @@
 //! JUnit XML output for a measurement on real servers, with one test case per row.
 
-use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::judge::Failure;
 use fencepost_scenarios::{Results, RowResult, Scenario};
 use quick_junit::SerializeError;
 
-use super::{case_name, failed};
 use crate::document::{TestStatus, TestSuite};
 use crate::render;
 use crate::terminal::summary::Judgement;
+use crate::terminal::test_case::{case_name, failed};
 
 /// Renders the results. A row passes only if it is conclusive and meets a requirement.
 ///

@@ -4,7 +4,8 @@
 use fencepost_checker::history::{End, EndCause, Entry, Event, F, Nemesis, Op, WorkerId};
 
 use super::Lesson;
-use crate::story::{Emphasis, Step, Story};
+use crate::document::step::{Emphasis, Step};
+use crate::story::Story;
 
 /// Selects the steps of a story by what happened in them, whatever their wording.
 #[derive(Clone, Copy, Debug)]

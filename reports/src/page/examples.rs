@@ -9,8 +9,9 @@ use fencepost_checker::analyse;
 use fencepost_scenarios::definition::expectation::{Count, Measure};
 use fencepost_scenarios::file::builtin;
 use fencepost_scenarios::file::change::Change;
-use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::output::command_line;
 use fencepost_scenarios::syntax::fence_names::fence_label;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::{LockVerdict, Standing, Verdicts};
 use fencepost_scenarios::{Example, Results, Row, RowResult, Scenario};
 

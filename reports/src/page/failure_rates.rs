@@ -10,8 +10,9 @@ use fencepost_models::harness::config::{Reseed, RunConfig};
 use fencepost_scenarios::execution::rerun::Rerun;
 use fencepost_scenarios::verdict::symptom::Symptom;
 
+use crate::document::step::{Emphasis, Step};
+use crate::story::Story;
 use crate::story::wording::instant;
-use crate::story::{Emphasis, Step, Story};
 
 /// The number of continuations per step.
 const CONTINUATIONS: u64 = 20;

@@ -7,9 +7,10 @@ use fencepost_logs::check::report::fails_on_double_holders;
 use fencepost_logs::{Labels as LineLabels, Report, Status};
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::Exit;
-use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::output::command_line;
 use fencepost_scenarios::output::saved::Labels;
 use fencepost_scenarios::syntax::fence_names::label_of_fence;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::run::exit_of_history;
 
 use super::exhibit::{Exhibit, Run, outcome};
@@ -20,10 +21,12 @@ use super::parts::{Badge, Headline, document};
 use super::picture::responsive;
 use crate::document::{Block, Row, Section};
 use crate::scene::Scene;
+use crate::scene::recorded::scene_of;
 use crate::signal::Signal;
 use crate::story::Story;
 use crate::story::wording::capitalised;
-use crate::terminal::check::{self, Native};
+use crate::terminal::check;
+use crate::terminal::check::native::Native;
 
 /// The section for one history.
 #[derive(Default)]
@@ -107,7 +110,7 @@ impl Part {
     /// Builds the section for a history that its clients recorded.
     pub fn recorded(name: &str, report: &Report) -> Part {
         let verdict = recorded_label(report);
-        let (note, mut pictures) = match Scene::recorded(report) {
+        let (note, mut pictures) = match scene_of(report) {
             Some((scene, caption)) => (caption, vec![responsive(&scene, "recorded"), legend(&scene)]),
             None => Default::default(),
         };

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use fencepost_scenarios::Example;
 use fencepost_scenarios::batch::hunt::{Counterexample, Report};
-use fencepost_scenarios::output::command_line::Program;
 use fencepost_scenarios::syntax::fence_names::labelled;
+use fencepost_scenarios::syntax::shell::Program;
 
 use super::pair::Pair;
 use super::parts::{Headline, document};

@@ -3,21 +3,17 @@
 use askama::Template;
 use fencepost_scenarios::verdict::Phase;
 
-use super::Frame;
+use super::parts::{Frame, SLIDES_SCRIPT};
 use super::stage::{History, Stage};
 use crate::lesson::{Change, Exhaustion, Lesson, Take};
 use crate::scene::Span;
 use crate::signal::Signal;
-
-const SCRIPT: &str =
-    concat!(include_str!("../../templates/panels.js"), include_str!("../../templates/slides.js"));
 
 #[derive(Template)]
 #[template(path = "lessons.html")]
 struct Page {
     title: String,
     parts: Vec<Part>,
-    frame: Frame,
 }
 
 /// The section for one lesson.
@@ -67,8 +63,13 @@ pub fn lessons(
         [one] => one.lesson.title.to_owned(),
         _ => "How distributed locks fail".to_owned(),
     };
-    let page = Page { title, parts, frame: Frame::new(SCRIPT) };
-    Ok(page.render()?)
+    let arrows = if parts.len() > 1 { " · <kbd>←</kbd> <kbd>→</kbd> lessons" } else { "" };
+    let mut frame = Frame::new(title.clone(), Page { title, parts }.render()?, SLIDES_SCRIPT);
+    frame.class = Some("slides");
+    frame.footer = format!(
+        r#"<span class="keys" hidden>{arrows} · <kbd>p</kbd> play or pause · <kbd>j</kbd> <kbd>k</kbd> steps</span>"#
+    );
+    Ok(frame.render()?)
 }
 
 /// Draws a run. It is shown as a pass if the lock failed and the storage rejected a write to keep the data correct.

@@ -3,26 +3,24 @@
 use askama::Template;
 use fencepost_checker::history::FenceMode;
 use fencepost_scenarios::batch::matrix::{Cell, Evidence, FAMILIES, Fit, Matrix, Search};
-use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::shell::Program;
 
 use super::pair::{Pair, Simulation};
 use super::parts::Headline;
-use super::{Frame, SCRIPT};
 use crate::document::{Block, Section};
 use crate::fitness::{self, FITNESS, FaultLine, columns};
 use crate::hunt::schedule;
+use crate::page::parts::{Frame, SCRIPT};
 use crate::render::html;
 use crate::signal::{Label, Signal};
 
 #[derive(Template)]
 #[template(path = "matrix.html")]
 struct Page<'a> {
-    title: String,
     headline: Headline,
     /// Each lock's results for each fault class.
     lines: Vec<(&'static str, Vec<Tile<'a>>)>,
     appendix: String,
-    frame: Frame,
 }
 
 /// A cell of the heat map.
@@ -47,13 +45,11 @@ pub fn page<'a>(matrix: &'a Matrix, duplicates_max: u64, program: &Program) -> S
     };
     let headline = headline(matrix, &fits);
     let page = Page {
-        title: headline.title.clone(),
         headline,
         lines: fitness::fault_lines(matrix).into_iter().map(line).collect(),
         appendix: html::render(&[appendix(matrix, duplicates_max)]),
-        frame: Frame::new(SCRIPT),
     };
-    page.to_string()
+    Frame::new(page.headline.title.clone(), page.to_string(), SCRIPT).to_string()
 }
 
 fn appendix(matrix: &Matrix, duplicates_max: u64) -> Block {

@@ -9,8 +9,9 @@ use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_scenarios::execution::runner;
 use fencepost_scenarios::file::change::Change;
-use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::output::command_line;
 use fencepost_scenarios::syntax::fence_names::labelled;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::symptom::Symptom;
 use fencepost_scenarios::verdict::trial::{Baseline, Goal, Outcome};
 use fencepost_scenarios::{Example, Liveness, SeedResult, Verdict, verdict};
@@ -21,9 +22,10 @@ use super::picture::escaped;
 use super::shrink::Case;
 use super::{failure_rates, messages};
 use crate::cluster::{self, Cluster};
+use crate::document::step::Emphasis;
 use crate::scene::Span;
 use crate::signal::Signal;
-use crate::story::{Emphasis, Story};
+use crate::story::Story;
 
 /// A run with more history entries than this takes too long to investigate.
 const INVESTIGATED_ENTRIES_MAX: usize = 500;

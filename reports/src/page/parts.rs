@@ -7,10 +7,27 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use sha2::{Digest, Sha256};
 
-use super::stage;
 use crate::document::Block;
 use crate::render;
 use crate::signal::{Label, Signal};
+
+/// The CSS of a stage, including the palette.
+pub const STAGE_STYLE: &str = concat!(
+    include_str!("../../templates/picture.css"),
+    include_str!("../../templates/stage.css"),
+    include_str!("../../templates/cluster.css"),
+);
+
+/// A classic script that defines the global class `Stage`.
+///
+/// A stage has `time` (in microseconds), `seek(time)`, `play()`, `pause()` and `destroy()`. Its figure dispatches
+/// `stagetime` whenever the playhead moves. If it is interactive, it also dispatches `stagepick` when the user
+/// chooses a node or a link.
+pub const STAGE_SCRIPT: &str = concat!(
+    include_str!("../../templates/wires.js"),
+    include_str!("../../templates/cluster.js"),
+    include_str!("../../templates/stage.js"),
+);
 
 const STYLE: &str = concat!(
     include_str!("../../templates/report.css"),
@@ -18,51 +35,66 @@ const STYLE: &str = concat!(
     include_str!("../../templates/lessons.css"),
 );
 
-/// The data of `frame.html`.
-pub(super) struct Frame {
-    pub(super) version: &'static str,
-    pub(super) style: String,
-    pub(super) script: String,
+/// The script of a report: its panels, its keys and its links to steps.
+pub const SCRIPT: &str =
+    concat!(include_str!("../../templates/panels.js"), include_str!("../../templates/report.js"));
+/// The script of a page of slides.
+pub const SLIDES_SCRIPT: &str =
+    concat!(include_str!("../../templates/panels.js"), include_str!("../../templates/slides.js"));
+
+/// A whole page, around some content.
+#[derive(Template)]
+#[template(path = "frame.html")]
+pub struct Frame {
+    title: String,
+    content: String,
+    /// The class of the body.
+    pub class: Option<&'static str>,
+    /// HTML that follows the version in the footer.
+    pub footer: String,
+    version: &'static str,
+    style: String,
+    script: String,
     /// A Content Security Policy that allows only this style and script, and no external resources.
-    pub(super) policy: String,
+    policy: String,
 }
 
 impl Frame {
-    /// Adds a page's own script to that of the stage.
-    pub(super) fn new(script: &str) -> Frame {
-        let (style, script) = ([stage::STYLE, STYLE].concat(), [stage::SCRIPT, script].concat());
+    /// Takes the content as HTML, and adds a page's own script to that of the stage.
+    pub fn new(title: String, content: String, script: &str) -> Frame {
+        let (style, script) = ([STAGE_STYLE, STYLE].concat(), [STAGE_SCRIPT, script].concat());
         let hash = |text| BASE64_STANDARD.encode(Sha256::digest(text));
         let policy = format!(
             "default-src 'none'; style-src 'sha256-{}'; script-src 'sha256-{}'; base-uri 'none'; form-action 'none'",
             hash(&style),
             hash(&script)
         );
-        Frame { version: env!("CARGO_PKG_VERSION"), style, script, policy }
+        let version = env!("CARGO_PKG_VERSION");
+        Frame { title, content, class: None, footer: String::new(), version, style, script, policy }
     }
 }
 
 /// Renders a page that consists of a headline and a document.
 pub(crate) fn document(title: String, headline: Headline, blocks: &[Block]) -> String {
-    Page::new(title, headline, blocks).to_string()
+    Page::new(headline, blocks).framed(title).to_string()
 }
 
 #[derive(Template)]
 #[template(path = "document.html")]
 pub(super) struct Page {
-    title: String,
     headline: Headline,
     /// A figure beside the headline, as HTML.
     pub(super) preview: Option<String>,
     body: String,
-    /// A sentence for the footer.
-    pub(super) caveat: Option<&'static str>,
-    frame: Frame,
 }
 
 impl Page {
-    pub(super) fn new(title: String, headline: Headline, blocks: &[Block]) -> Page {
-        let (body, frame) = (render::html::render(blocks), Frame::new(super::SCRIPT));
-        Page { title, headline, preview: None, body, caveat: None, frame }
+    pub(super) fn new(headline: Headline, blocks: &[Block]) -> Page {
+        Page { headline, preview: None, body: render::html::render(blocks) }
+    }
+
+    pub(super) fn framed(&self, title: String) -> Frame {
+        Frame::new(title, self.to_string(), SCRIPT)
     }
 }
 

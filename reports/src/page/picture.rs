@@ -399,3 +399,10 @@ fn describe_reason(reason: RefuseReason) -> &'static str {
         RefuseReason::DuplicateKey => "duplicate idempotency key",
     }
 }
+
+/// Renders a timeline as a file of its own, which must embed its styles.
+pub(crate) fn standalone(scene: &Scene) -> String {
+    let palette = include_str!("../../templates/picture.css");
+    let style = format!("<style>{palette}svg {{ background: var(--back); }}</style>\n<title");
+    draw(scene, WIDE, "run").replacen("<title", &style, 1) + "\n"
+}

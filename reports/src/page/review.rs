@@ -3,7 +3,7 @@
 mod lease_chart;
 
 use fencepost_scenarios::batch::review::{self, Failure, Review};
-use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::shell::Program;
 
 use super::pair::{Pair, Simulation};
 use super::parts::{Headline, Page};
@@ -25,10 +25,10 @@ pub fn page(summary: &Summary<'_>) -> String {
         }
         Vec::from_iter(section)
     }));
-    let mut page = Page::new(format!("Review: {}", summary.title()), headline(summary, chosen), &blocks);
+    let mut page = Page::new(headline(summary, chosen), &blocks);
     page.preview = preview;
     // A flag must stay usable when it is copied.
-    page.to_string().replace('\u{a0}', " ")
+    page.framed(format!("Review: {}", summary.title())).to_string().replace('\u{a0}', " ")
 }
 
 /// Returns the section on choosing a lease, with a chart beside the table of each design.

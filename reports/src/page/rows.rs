@@ -3,8 +3,9 @@
 use fencepost_scenarios::definition::expectation::Count;
 use fencepost_scenarios::definition::measurement::Comparison;
 use fencepost_scenarios::definition::parameters::Origin;
-use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::output::command_line;
 use fencepost_scenarios::syntax::fence_names::{fence_label, label_of_fence};
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::LockVerdict;
 use fencepost_scenarios::{Example, Parameters, Results, RowResult, Scenario};
 

@@ -1,7 +1,8 @@
 //! The report on a scenario: the decision, the chart, an example for each lock, and then the details.
 
-use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::output::command_line;
 use fencepost_scenarios::syntax::fence_names::labelled;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::{LockVerdict, Verdicts};
 use fencepost_scenarios::{Example, Results, Row, Scenario};
 
@@ -98,9 +99,10 @@ pub(crate) fn page_with(
     blocks.extend(measurement.and_then(|measurement| rows::beside_model(&measurement.comparisons)));
     blocks.push(appendix(scenario, results, &all, program));
     let caveat = "The locks are models, not the products: docs/which-lock.md lists what they omit.";
-    let mut page = Page::new(headline.title.clone(), headline, &blocks);
-    page.caveat = measurement.is_none().then_some(caveat);
-    page.to_string()
+    let title = headline.title.clone();
+    let mut frame = Page::new(headline, &blocks).framed(title);
+    frame.footer = if measurement.is_none() { format!(" · {caveat}") } else { String::new() };
+    frame.to_string()
 }
 
 /// Returns the tab and the section of one lock.

@@ -15,31 +15,15 @@ use fencepost_models::harness::run::RunOutput;
 use super::exhibit::outcome;
 use super::legend::legend;
 use super::parts::Badge;
-use super::picture::{self, BESIDE, NARROW, WIDE};
+use super::picture::{BESIDE, NARROW, WIDE};
 use super::steps::class;
 use crate::cluster::Cluster;
-use crate::scene::{Scene, Span, with_margin};
+use crate::document::step::{Emphasis, Step};
+use crate::page::picture;
+use crate::scene::{Scene, Span, details, with_margin};
 use crate::signal::Signal;
 use crate::story::wording::instant;
-use crate::story::{Emphasis, Step, Story, blame};
-
-/// The CSS of a stage, including the palette.
-pub const STYLE: &str = concat!(
-    include_str!("../../templates/picture.css"),
-    include_str!("../../templates/stage.css"),
-    include_str!("../../templates/cluster.css"),
-);
-
-/// A classic script that defines the global class `Stage`.
-///
-/// A stage has `time` (in microseconds), `seek(time)`, `play()`, `pause()` and `destroy()`. Its figure dispatches
-/// `stagetime` whenever the playhead moves. If it is interactive, it also dispatches `stagepick` when the user
-/// chooses a node or a link.
-pub const SCRIPT: &str = concat!(
-    include_str!("../../templates/wires.js"),
-    include_str!("../../templates/cluster.js"),
-    include_str!("../../templates/stage.js"),
-);
+use crate::story::{Story, blame};
 
 /// A run without findings is drawn whole if it has at most this many grants.
 const GRANTS_MAX: u64 = 24;
@@ -92,7 +76,7 @@ impl Stage {
         let window = window.unwrap_or_else(|| history.window(story));
         let Span { from_ns, to_ns } = window;
         let mut scene = history.scene(window);
-        scene.add_leaders(header, cluster.map_or(&[], |cluster| &cluster.samples));
+        details::add_leaders(&mut scene, header, cluster.map_or(&[], |cluster| &cluster.samples));
         let layouts = [if cluster.is_some() { BESIDE } else { WIDE }, NARROW];
         let steps = story.steps().iter().filter(|step| (from_ns..=to_ns).contains(&step.time_ns));
         let steps: Vec<Step> = steps.cloned().collect();
@@ -146,7 +130,7 @@ impl History<'_> {
         if scene.overlaps.is_empty() {
             scene.outage = self.outage(window);
         }
-        scene.add_reads(self.header, self.entries);
+        details::add_reads(&mut scene, self.header, self.entries);
         scene
     }
 

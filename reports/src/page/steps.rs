@@ -6,8 +6,9 @@ use fencepost_checker::Chronicle;
 use fencepost_checker::history::{Entry, Event, Header, Nemesis, WorkerId};
 
 use super::picture::seconds;
+use crate::document::step::Emphasis;
+use crate::story::Story;
 use crate::story::wording::instant;
-use crate::story::{Emphasis, Story};
 
 /// One narrative step and the lock state after it.
 pub(super) struct Step {

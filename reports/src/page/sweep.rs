@@ -2,7 +2,7 @@
 
 use fencepost_scenarios::Results;
 use fencepost_scenarios::file::sweep::Sweep;
-use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::Phase;
 
 use super::parts::{Headline, document};

@@ -5,8 +5,6 @@
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use fencepost_models::catalogue;
-
 use super::*;
 
 fn path(relative: &str) -> PathBuf {
@@ -15,9 +13,9 @@ fn path(relative: &str) -> PathBuf {
 
 fn recipes(storage: Storage) -> Vec<Recipe> {
     let fences = storage.fences().iter().map(|&fence| Recipe::fence(storage, fence).unwrap());
-    let locks = ["postgres-for-update", "postgres-advisory-xact", "mysql-for-update"].into_iter();
-    let locks = locks.filter(|name| name.starts_with(storage.name()));
-    fences.chain(locks.map(|name| Recipe::lock(catalogue::lock(name).unwrap()).unwrap())).collect()
+    fences
+        .chain([true, false].into_iter().filter_map(|is_row_lock| Recipe::lock(storage, is_row_lock)))
+        .collect()
 }
 
 fn markdown(recipe: &Recipe) -> String {

@@ -196,8 +196,8 @@ fn scrolling(label: &str, attributes: &str, header: &[impl AsRef<str>], rows: &s
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::document::step::{Emphasis, Step};
     use crate::document::{Column, Grid};
-    use crate::story::{Emphasis, Step};
 
     #[test]
     fn text_stays_text_in_every_block() {

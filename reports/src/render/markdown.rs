@@ -144,8 +144,8 @@ fn escaped(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::document::step::{Emphasis, Step};
     use crate::document::{CatalogueEntry, Column, Grid};
-    use crate::story::{Emphasis, Step};
 
     #[test]
     fn text_stays_text() {

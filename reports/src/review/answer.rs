@@ -7,9 +7,10 @@ use fencepost_scenarios::batch::review::{Assessment, Candidate, Condition, Defec
 use fencepost_scenarios::definition::storage::Storage;
 
 use super::defects::{describe, lock_defect, testing_gaps};
-use super::{changes, listed, proof, table};
+use super::{changes, proof, table};
 use crate::numbers::counted;
 use crate::signal::{Label, Signal};
+use crate::story::wording::listed;
 
 /// Returns the verdict on a design in a word.
 pub(crate) fn status(assessment: &Assessment) -> Label {

@@ -8,10 +8,11 @@ use fencepost_scenarios::verdict::design::server_loss::replicated;
 use fencepost_scenarios::verdict::{Cause, Claim};
 
 use super::outage::unavailable;
-use super::{exact, listed, table, unbroken};
+use super::table;
 use crate::document::Term;
 use crate::grouping::group;
-use crate::numbers::long_time;
+use crate::numbers::{exact, long_time};
+use crate::story::wording::{listed, unbroken};
 
 const NEVER_TESTED: &str = "Your real code (use audit --job); storage, disk or backup faults.";
 

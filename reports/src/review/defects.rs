@@ -17,9 +17,11 @@ use fencepost_scenarios::verdict::audit::Check;
 use fencepost_scenarios::verdict::design::server_loss::ServerLoss;
 use fencepost_scenarios::verdict::{Cause, stuck_runs};
 
-use super::{exact, faults, listed, outage, table};
+use super::{faults, outage, table};
 use crate::conclusion::either;
 use crate::grouping::group;
+use crate::numbers::exact;
+use crate::story::wording::listed;
 
 /// States a defect of the lock's own client or service, with its repair. Returns `None` if none was found.
 pub(super) fn lock_defect(assessment: &Assessment) -> Option<String> {

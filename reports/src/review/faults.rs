@@ -8,8 +8,8 @@ use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Share, Target};
 use fencepost_sim::system_fault::SystemKind;
 
-use super::listed;
 use crate::grouping::group;
+use crate::story::wording::listed;
 
 /// Returns a clause with a leading space, such as ` if a client crashes`, or nothing if the faults cannot be read.
 pub(super) fn condition(example: &Counterexample) -> String {

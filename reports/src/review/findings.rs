@@ -4,14 +4,17 @@ use fencepost_scenarios::Exit;
 use fencepost_scenarios::batch::hunt::{Finding, Nature};
 use fencepost_scenarios::batch::review::{Assessment, Candidate, Defect, Outcome, Review};
 use fencepost_scenarios::definition::fault::telling::in_full;
-use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::output::command_line;
 use fencepost_scenarios::syntax::fence_names::labelled;
+use fencepost_scenarios::syntax::shell::Program;
 
-use super::{answer, changes, listed, table};
+use super::{answer, changes, table};
 use crate::document::Term;
 use crate::grouping::group;
 use crate::hunt::failure;
 use crate::numbers::grouped;
+use crate::story::instruction;
+use crate::story::wording::listed;
 
 /// The number of insufficient changes that a first screen names.
 const INSUFFICIENT_MAX: usize = 3;
@@ -38,7 +41,7 @@ pub(crate) fn insufficient(review: &Review) -> Term {
         let is_part_of_fix = review.fix.as_ref().is_some_and(|fix| fix.changes.contains(change));
         if actions.len() < INSUFFICIENT_MAX && candidate.assessment.exit() == Exit::Safety && !is_part_of_fix
         {
-            actions.push(changes::action(review.original.design.row().lock, change));
+            actions.push(instruction::action(review.original.design.row().lock, change));
         }
     }
     let sentence =

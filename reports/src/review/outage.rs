@@ -10,9 +10,12 @@ use fencepost_scenarios::file::change::Change;
 use fencepost_scenarios::verdict::design::server_loss::ServerLoss;
 use fencepost_scenarios::verdict::{Cause, Keeper, Lapse, stuck_runs};
 
-use super::{changes, exact, listed, table};
+use super::{changes, table};
+use crate::numbers::exact;
 use crate::story::cause::needs;
+use crate::story::instruction;
 use crate::story::stall::wait;
+use crate::story::wording::listed;
 
 /// Returns what starts the outage of a test, or of a dead holder for `None`, as a clause that can follow "if".
 fn event(assessment: &Assessment, test: Option<&FaultTest>) -> String {
@@ -149,7 +152,7 @@ pub(super) fn advice(assessment: &Assessment) -> Option<String> {
     {
         text += &format!(
             " To shorten that, {} ({}). One simulated crash then cost {}. Review that change first.",
-            changes::action(assessment.design.row().lock, fix),
+            instruction::action(assessment.design.row().lock, fix),
             changes::flags(fix.parts()),
             wait(*outage_ns)
         );

@@ -2,23 +2,11 @@
 //! either a theorem that the data stays correct, or the shortest steps that corrupt it.
 
 use fencepost_scenarios::batch::review::{Assessment, Defect, Review};
-use fencepost_scenarios::definition::storage::Storage;
-use fencepost_scenarios::verdict::proof::{Narration, Proof, Theorem};
+use fencepost_scenarios::verdict::proof::Proof;
 
 use super::table;
 use crate::document::{Block, Term};
-use crate::numbers::grouped;
-
-/// States a theorem and its premises.
-pub(crate) fn statement(theorem: &Theorem, storage: Option<Storage>) -> String {
-    theorem.statement(&grouped(theorem.states as u64), storage)
-}
-
-/// Returns the steps of a counterexample as a list, and then its outcome.
-pub(crate) fn steps(narration: &Narration) -> [Block; 2] {
-    let items = narration.steps.iter().map(|step| vec![Block::text(step)]).collect();
-    [Block::List { is_numbered: true, items }, Block::text(&narration.outcome)]
-}
+use crate::story::proof::{statement, steps};
 
 /// States what the model shows about a design, with a leading space. Returns nothing if the runs have shown it too.
 pub(super) fn summary(assessment: &Assessment) -> String {

@@ -9,10 +9,10 @@ use fencepost_scenarios::batch::review::{Design, Exposure, LeaseRisk};
 use fencepost_scenarios::syntax::escape;
 use fencepost_scenarios::syntax::quantity::Kind;
 
-use super::{exact, table, unbroken};
+use super::table;
 use crate::document::Term;
-use crate::numbers::{counted, grouped, long_time};
-use crate::story::wording::span;
+use crate::numbers::{counted, exact, grouped, long_time};
+use crate::story::wording::{span, unbroken};
 
 const DAY_NS: i64 = 86_400_000_000_000;
 
@@ -46,7 +46,7 @@ pub struct Sizing {
 }
 
 impl Sizing {
-    /// Combines the results of [`Design::size_lease`] with their input. Returns `None` if there are none.
+    /// Combines the results of `size_lease` with their input. Returns `None` if there are none.
     pub fn new(pauses: Pauses, usage: Usage, curves: Vec<(Design, Vec<LeaseRisk>)>) -> Option<Sizing> {
         (!curves.is_empty()).then_some(Sizing { pauses, usage, curves })
     }

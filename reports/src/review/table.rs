@@ -15,9 +15,10 @@ use fencepost_scenarios::verdict::Claim;
 use fencepost_scenarios::verdict::design::server_loss::{Fate, ServerLoss, Victim};
 use fencepost_scenarios::verdict::proof::Proof;
 
-use super::{Summary, exact, unbroken};
-use crate::numbers::{long_time, with_units};
+use super::Summary;
+use crate::numbers::{exact, long_time, with_units};
 use crate::signal::{Label, Signal};
+use crate::story::wording::unbroken;
 
 /// The columns of a table with one design in each row.
 const HEADER: [&str; 10] = [

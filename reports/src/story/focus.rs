@@ -13,7 +13,7 @@ use super::fold::{Shown, folded, without_cycles};
 use super::narrator::{Action, Line, Narrator};
 use super::plot::Plot;
 use super::summary::{self, Gap};
-use super::{Emphasis, Step};
+use crate::document::step::{Emphasis, Step};
 
 /// The number of grants shown for a run without faults or findings.
 const CALM_GRANTS: usize = 2;

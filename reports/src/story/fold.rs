@@ -5,7 +5,7 @@
 
 use super::narrator::{Line, Repeat};
 use super::wording::instant;
-use super::{Emphasis, Step};
+use crate::document::step::{Emphasis, Step};
 use crate::grouping::group;
 
 /// The minimum number of similar lines to collapse.

@@ -11,7 +11,7 @@ use fencepost_checker::history::{
 
 use super::plot::Plot;
 use super::state::RunState;
-use super::{Emphasis, Step};
+use crate::document::step::{Emphasis, Step};
 
 /// The lines of a run, and the state needed to produce them.
 pub(super) struct Narrator<'a> {

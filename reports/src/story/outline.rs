@@ -18,8 +18,9 @@ use super::focus::Focus;
 use super::narrator::{Action, Line, Narrator};
 use super::plot::Plot;
 use super::wording::{debits, enumeration, harm, instant, span};
-use super::{Emphasis, Step, blame, stall, summary};
+use super::{blame, stall, summary};
 use crate::cluster::Cluster;
+use crate::document::step::{Emphasis, Step};
 use crate::numbers::counted;
 
 /// The maximum number of steps that an outline keeps: normally, and on a screen with little room.

@@ -22,7 +22,7 @@ use fencepost_scenarios::verdict::{Cause, Lapse, Remedy};
 use super::narrator::Narrator;
 use super::plot::Plot;
 use super::wording::{capitalised, span};
-use crate::review::changes;
+use crate::story::instruction;
 
 /// Explains a remedy for `finding`, or for the stall if there is none. It names no flag.
 pub(super) fn text(
@@ -61,8 +61,8 @@ pub(super) fn text(
 fn stall_advice(plot: &Plot<'_>, remedy: &Remedy) -> String {
     let lock = plot.case.run.map(|run| run.config.lock);
     let timeouts = lock.and_then(|lock| {
-        let settings = changes::idle_timeouts(lock)?;
-        Some(format!("Set {settings} {}.", changes::timeout_scope(lock)))
+        let settings = instruction::idle_timeouts(lock)?;
+        Some(format!("Set {settings} {}.", instruction::timeout_scope(lock)))
     });
     let mut sentences = helpful_settings(plot, remedy, timeouts.as_deref());
     let is_corrected = remedy.fixes.iter().any(|fix| matches!(fix, Change::Lock(_)));
@@ -100,7 +100,7 @@ fn helpful_settings(plot: &Plot<'_>, remedy: &Remedy, timeouts: Option<&str>) ->
     let blocker = remedy.stall.as_ref().and_then(|stall| stall.blocker);
     let is_release_undone = blocker.is_some_and(|blocker| blocker.lapse == Lapse::ReleaseUndone);
     let makes_durable = |fix: &Change| {
-        changes::prevents(fix, Hazard::Crash) || changes::prevents(fix, Hazard::AsyncReplication)
+        instruction::prevents(fix, Hazard::Crash) || instruction::prevents(fix, Hazard::AsyncReplication)
     };
     if is_release_undone && remedy.fixes.iter().any(makes_durable) {
         sentences.push("Make each commit durable, so that no release is lost.".to_owned());
@@ -132,11 +132,11 @@ fn helpful_settings(plot: &Plot<'_>, remedy: &Remedy, timeouts: Option<&str>) ->
         if plot.case.idle_setting() == Some(name) {
             sentences.extend(timeouts.map(str::to_owned));
         }
-        sentences.extend(lock.and_then(|lock| changes::cost(lock, name)).map(str::to_owned));
+        sentences.extend(lock.and_then(|lock| instruction::cost(lock, name)).map(str::to_owned));
     }
     for &(name, value) in lock.map_or(&[][..], |lock| lock.profile().failover_remedies) {
         if remedy.cause != Cause::MissingReplica && is_in_fix(name) {
-            sentences.push(format!("{}.", capitalised(&changes::setting(lock, name, value))));
+            sentences.push(format!("{}.", capitalised(&instruction::setting(lock, name, value))));
         }
     }
     sentences

@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use fencepost_checker::history::{Entry, Hold, NodeId};
 use fencepost_models::recording::inspection::{Sample, ServerState};
 
-use super::Emphasis;
 use super::cast::Cast;
 use super::narrator::{Action, Narrator};
 use super::wording::enumeration;
 use crate::cluster::Cluster;
+use crate::document::step::Emphasis;
 
 /// The way in which several servers share a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

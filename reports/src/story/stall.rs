@@ -13,8 +13,7 @@ use fencepost_scenarios::verdict::{Blocker, Cause, Keeper, Lapse, Stall};
 use super::plot::Plot;
 use super::servers::Design;
 use super::wording::{instant, span};
-use crate::numbers::long_time;
-use crate::review::exact;
+use crate::numbers::{exact, long_time};
 
 /// Waits of at least this many nanoseconds are given in minutes or larger units.
 const LONG_WAIT_NS: u64 = 120_000_000_000;

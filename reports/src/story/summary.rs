@@ -10,7 +10,7 @@ use fencepost_models::workload::Words;
 use super::narrator::{Action, Line};
 use super::plot::Plot;
 use super::wording::{count, debits, in_words, instant, numbered};
-use super::{Emphasis, Step};
+use crate::document::step::{Emphasis, Step};
 
 /// The end time is shown only for gaps longer than this.
 const LONG_GAP_NS: u64 = 500_000_000;

@@ -14,7 +14,7 @@ use super::narrator::Narrator;
 use super::plot::Plot;
 use super::sentences::fault::pause_cause;
 use super::wording::{debits, span, token};
-use super::{Emphasis, Step};
+use crate::document::step::{Emphasis, Step};
 
 /// One seed without a fence and with one.
 pub(crate) struct Synopsis {

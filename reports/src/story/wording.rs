@@ -4,6 +4,7 @@
 
 use fencepost_checker::finding::FindingKind;
 use fencepost_checker::history::DebitId;
+use fencepost_scenarios::syntax::escape;
 
 use crate::numbers::grouped;
 
@@ -129,6 +130,20 @@ pub(crate) fn capitalised(text: &str) -> String {
 /// Strips control characters from an untrusted message and truncates it.
 pub(super) fn plain(message: &str) -> String {
     message.chars().filter(|letter| !letter.is_control()).take(MESSAGE_LENGTH_MAX).collect()
+}
+
+/// Replaces each space with a no-break space, so that the text is never wrapped.
+pub(crate) fn unbroken(text: &str) -> String {
+    text.replace(' ', "\u{a0}")
+}
+
+pub(crate) fn listed(items: impl IntoIterator<Item = impl Into<String>>) -> String {
+    enumeration(&Vec::from_iter(items.into_iter().map(Into::into)))
+}
+
+/// Joins the lines of user text, and escapes its control characters.
+pub(crate) fn one_line(text: &str) -> String {
+    escape::name(&Vec::from_iter(text.split_whitespace()).join(" "))
 }
 
 #[cfg(test)]

@@ -4,22 +4,18 @@
 //! reports on a history in Fencepost's own format, and `recorded` on one that real clients logged.
 
 mod counterexample;
-mod native;
+pub mod native;
 pub mod recorded;
 
-use fencepost_checker::Analysis;
 use fencepost_linear::judge::{Judgement, Verdict};
 use fencepost_logs::Labels;
-use fencepost_scenarios::Exit;
 use fencepost_scenarios::syntax::quantity::written_duration;
-use fencepost_scenarios::verdict::run::exit_of_history;
 
 use crate::document::Block;
 use crate::numbers::{counted, grouped};
 use crate::render::terminal;
 use crate::signal::Signal;
 use counterexample::explanation;
-pub use native::{Native, own};
 pub use recorded::recorded;
 pub(crate) use recorded::recorded_document;
 
@@ -32,11 +28,6 @@ pub struct View {
     pub colour: bool,
     /// Whether to print only the verdict.
     pub is_short: bool,
-}
-
-/// Returns `true` if the history violates no guarantee and has no findings.
-pub fn is_fine(analysis: &Analysis) -> bool {
-    exit_of_history(analysis) != Exit::Safety
 }
 
 impl View {

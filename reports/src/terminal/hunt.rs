@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use fencepost_scenarios::batch::hunt::{Finding, Report};
-use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::shell::Program;
 
 use crate::document::Block;
 use crate::hunt::{coverage_terms, heading, other_models, path, section, title, verdict};

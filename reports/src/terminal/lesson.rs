@@ -1,16 +1,17 @@
 //! Renders a lesson as a sequence of screens: question, first run, answer, change and second run.
 
 use fencepost_scenarios::Example;
-use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::output::command_line;
 use fencepost_scenarios::syntax::fence_names::fence_label;
+use fencepost_scenarios::syntax::shell::Program;
 
 use super::lanes::{LEGEND, picture};
 use super::paint::Paint;
 use crate::document::{Block, Row};
 use crate::lesson::{COURSE, Exhaustion, Lesson, Take};
 use crate::render::terminal::render;
-use crate::review::proof::steps;
 use crate::story::blame;
+use crate::story::proof::steps;
 
 /// The height of a screen that can still be read when projected.
 const SCREEN_LINES: usize = 12;

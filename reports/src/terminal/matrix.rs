@@ -1,7 +1,7 @@
 //! The output of `fencepost matrix`: results by fault, ratings, costs and recommendations.
 
 use fencepost_scenarios::batch::matrix::{FAMILIES, Matrix};
-use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::shell::Program;
 
 use crate::document::{Block, Row};
 use crate::fitness::{self, CELL_LEGEND, FaultLine, columns};

@@ -3,9 +3,10 @@
 
 use fencepost_scenarios::batch::suite::{DesignOutcome, Merged, Outcome, Report, Status, Verdict, Whole};
 use fencepost_scenarios::definition::selection::{RowFilter, Selection};
-use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::output::command_line;
 use fencepost_scenarios::syntax::escape;
 use fencepost_scenarios::syntax::fence_names::fence_label;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::judge::Failure;
 use fencepost_scenarios::{Example, Row};
 

@@ -12,7 +12,8 @@ use std::time::Duration;
 
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_scenarios::definition::expectation::Measure;
-use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::output::command_line;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::Verdicts;
 use fencepost_scenarios::{Example, Results, RowResult, Scenario};
 

@@ -5,7 +5,7 @@ use fencepost_reports::terminal::summary::{self, View};
 use fencepost_scenarios::definition::selection::Selection;
 use fencepost_scenarios::execution::runner::{Options, run_scenario};
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::{Results, Scenario, Verdict};
 
 use crate::summary::{NOTHING, gc_pause, in_one_line, printed, row_result};

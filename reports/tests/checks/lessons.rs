@@ -1,9 +1,9 @@
 //! Verifies that each lesson's runs support its claims.
 
+use fencepost_reports::document::step::Step;
 use fencepost_reports::lesson::{COURSE, Lesson, Take, find};
-use fencepost_reports::story::Step;
 use fencepost_reports::terminal::lesson::{View, screens};
-use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::shell::Program;
 
 #[test]
 fn each_lesson_fits_on_a_few_small_screens() {

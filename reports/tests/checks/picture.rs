@@ -2,7 +2,7 @@
 
 use fencepost_checker::analyse;
 use fencepost_models::harness::run::{RunOutput, run};
-use fencepost_reports::page::picture;
+use fencepost_reports::page;
 use fencepost_scenarios::file::builtin;
 
 /// With this seed, the destructive write is the last event of the run.
@@ -12,5 +12,5 @@ fn a_destructive_write_at_the_end_of_the_run_is_drawn() {
     let RunOutput { workload, header, entries, .. } = run(&scenario.run_config(scenario.rows()[0], 0));
     let analysis = analyse(&header, &entries).unwrap();
     assert!(analysis.counts.lost_debits > 0);
-    assert!(picture(workload, &header, &entries, &analysis).contains("class=\"write harm\""));
+    assert!(page::svg(workload, &header, &entries, &analysis).contains("class=\"write harm\""));
 }

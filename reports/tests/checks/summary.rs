@@ -5,7 +5,7 @@ use fencepost_reports::terminal::published::published;
 use fencepost_reports::terminal::summary::{self, Judgement, View};
 use fencepost_scenarios::execution::runner::{run_and_cross_check, run_seed};
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::judge;
 use fencepost_scenarios::verdict::requirement::Requirement;
 use fencepost_scenarios::{Exit, Results, Row, RowResult, Scenario, SeedResult, Share};

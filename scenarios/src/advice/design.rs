@@ -14,19 +14,18 @@ mod outage;
 
 use std::mem::discriminant;
 
-use fencepost_checker::history::{CheckDepth, FenceMode};
+use fencepost_checker::history::CheckDepth;
 use fencepost_models::catalogue::behaviour::{DEADLINE_CHECK, MISTAKE, RENEW, has_lease};
 use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::harness::advice::Hazard;
 
 use crate::advice::safeguards::separate_data;
-use crate::definition::design::{Design, Test};
+use crate::definition::design::Test;
 use crate::execution::row::Verdict;
 use crate::file::change::Change;
 use crate::syntax::quantity::written_duration;
 use crate::verdict::design::outcome::{FaultTest, Outcome};
 use crate::verdict::design::{Defect, Evidence};
-use crate::verdict::sound_fences;
 
 /// The most changes in one fix. A team that needs more is better served by another approach.
 const CHANGES_MAX: usize = 3;
@@ -36,23 +35,6 @@ const SECOND: u64 = 1_000_000_000;
 const DOUBLED_LEASE_MAX_NS: u64 = 60 * SECOND;
 /// The idle timeout of a row lock, as in its recipe.
 const IDLE_NS: u64 = 30 * SECOND;
-
-impl Design {
-    /// Returns the sound fences for the workload that the storage can implement.
-    pub fn available_fences(&self) -> Vec<FenceMode> {
-        let is_offered =
-            |fence: &FenceMode| self.storage().is_none_or(|storage| storage.fences().contains(fence));
-        sound_fences(self.row.workload).iter().copied().filter(is_offered).collect()
-    }
-
-    fn lease_ns(&self) -> u64 {
-        self.granted_lease_ns().unsigned_abs()
-    }
-
-    fn longest_job_ns(&self) -> u64 {
-        self.parameters().work().high.unsigned_abs()
-    }
-}
 
 impl Evidence<'_> {
     /// Returns the changes that teams try first against a pause, so that the review can say whether they are

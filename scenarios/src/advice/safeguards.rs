@@ -3,6 +3,7 @@
 //! A Redis that can lose a write in a crash gets the change that makes it sync every write, for example. The
 //! safe values come from the models. Diagnoses and reviews test these changes like any other candidate.
 
+use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::behaviour::MISTAKE;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::advice::Hazard;
@@ -12,8 +13,8 @@ use crate::definition::design::Design;
 use crate::file::change::Change;
 use crate::syntax::distinct::distinct;
 use crate::syntax::quantity::written_duration;
-use crate::verdict::Case;
 use crate::verdict::safeguards::{BlindRetry, Safeguards, WriteLoss};
+use crate::verdict::{Case, sound_fences};
 
 impl Safeguards<'_> {
     /// Returns a change for each setting that does not prevent the hazard, but could.
@@ -69,4 +70,21 @@ pub(crate) fn no_mistake() -> Change {
 /// Returns the change that moves the data off the lock's servers.
 pub(super) fn separate_data() -> Change {
     Change::Set(DATA.name, "separate".to_owned())
+}
+
+impl Design {
+    /// Returns the sound fences for the workload that the storage can implement.
+    pub fn available_fences(&self) -> Vec<FenceMode> {
+        let is_offered =
+            |fence: &FenceMode| self.storage().is_none_or(|storage| storage.fences().contains(fence));
+        sound_fences(self.row.workload).iter().copied().filter(is_offered).collect()
+    }
+
+    pub(crate) fn lease_ns(&self) -> u64 {
+        self.granted_lease_ns().unsigned_abs()
+    }
+
+    pub(crate) fn longest_job_ns(&self) -> u64 {
+        self.parameters().work().high.unsigned_abs()
+    }
 }

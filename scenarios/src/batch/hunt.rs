@@ -120,13 +120,6 @@ pub enum HuntError {
     Invalid(String),
 }
 
-/// Returns the scenario from which a hunt starts if the user names none.
-pub fn defaults() -> Scenario {
-    let text =
-        "format = 1\ntitle = \"Hunt\"\ndescription = \"Hunt\"\nlocks = \"redis\"\n[parameters]\njobs = 2\n";
-    Scenario::parse("hunt", "hunt", text).expect("the scenario is valid")
-}
-
 /// A prepared search.
 #[derive(Clone, Debug)]
 pub struct Hunt {

@@ -7,7 +7,7 @@
 pub mod advice;
 mod cost;
 mod document;
-mod plan;
+pub mod plan;
 mod rating;
 mod search;
 
@@ -43,9 +43,6 @@ pub const SEEDS: u64 = 100;
 
 /// The number of generated runs per seed that a fence must survive in a cell.
 pub const SEARCH_RUNS_PER_SEED: u64 = 4;
-
-/// The default budget of an efficiency lock: duplicate runs per fault in 10,000 jobs.
-pub const DUPLICATES: u64 = 10;
 
 /// The built-in scenarios without a fault family: under contention, with a holder that dies, and for the acquire
 /// latency.
@@ -302,6 +299,7 @@ mod tests {
     use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
     use super::*;
+    use crate::verdict::progress::DUPLICATES;
 
     #[test]
     fn an_interruption_keeps_the_finished_cells_and_rates_nothing() {

@@ -37,13 +37,14 @@ use events::Events;
 pub use crate::definition::design::Design;
 pub use crate::verdict::design::outcome::{FaultTest, HEADLINES, Outcome};
 pub use crate::verdict::design::ranking::Advantage;
-pub use crate::verdict::design::{Condition, Defect, Outage};
+pub use crate::verdict::design::{Condition, Defect};
+pub use crate::verdict::outage::Outage;
 pub use assessment::{Assessment, Failure};
 pub use file::FORMAT;
 pub use fix::{Advisor, Candidate};
 pub use liveness::StallSource;
 pub use search::Witness;
-pub use sizing::{Exposure, LeaseRisk, leases_for};
+pub use sizing::{Exposure, LeaseRisk, leases_for, size_lease};
 
 /// The test results of a design and of the changes to it.
 #[derive(Clone, Debug)]

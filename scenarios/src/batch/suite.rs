@@ -18,9 +18,11 @@ use crate::execution::row::{Example, RowResult};
 use crate::execution::runner::{Options, Results, RunError, run_scenario};
 use crate::experiment::expectations::missed_expectations;
 use crate::experiment::recurrence::nearby_runs;
-use crate::file::builtin::{self, LoadError};
+use crate::file::builtin;
 use crate::file::folder::{Unreadable, files_below, is_path};
-use crate::output::command_line::{Program, STDIN};
+use crate::output::command_line::STDIN;
+use crate::syntax::load::LoadError;
+use crate::syntax::shell::Program;
 use crate::verdict::judge::{self, Failure};
 
 pub use designs::{DesignEntry, DesignOutcome, Whole, take_designs};

@@ -4,9 +4,9 @@ use fencepost_models::client::lock::LockInfo;
 use fencepost_sim::fault::{Fault, Trigger};
 
 use crate::definition::fault::{Number, Template, kinds};
-use crate::definition::keys::{Key, Value};
 use crate::definition::parameters::{Origin, Parameter, Parameters};
 use crate::definition::scenario::Scenario;
+use crate::syntax::key::{Key, Value};
 use crate::syntax::quantity::{Kind, Span};
 
 impl Scenario {

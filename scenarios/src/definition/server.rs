@@ -1,8 +1,6 @@
 //! The kinds of real server on which an audit runs.
 
-use fencepost_models::client::lock::LockInfo;
-
-/// The typed form of [`Audit::server_kind`](crate::verdict::audit::Audit::server_kind).
+/// A value of `--server`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AuditServer {
     /// One Redis server.
@@ -36,12 +34,6 @@ impl AuditServer {
             Self::Mysql => "mysql",
             Self::ZooKeeper => "zookeeper",
         }
-    }
-
-    /// Returns the server on which a modelled lock's client can be audited, if there is one.
-    pub fn of(lock: &LockInfo) -> Option<AuditServer> {
-        // A deployment without a server of its own, such as Patroni, runs the same clients as a single server.
-        AuditServer::named(lock.family.name).or_else(|| AuditServer::named(lock.profile().storage?))
     }
 
     /// Returns `true` if a job's audit starts this server too.

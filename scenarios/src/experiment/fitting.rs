@@ -15,9 +15,8 @@ use super::{Experiment, Result, built_in};
 use crate::definition::design::{Design, Test};
 use crate::definition::scenario::Scenario;
 use crate::syntax::quantity::{DURATION_MAX, SECOND, Span, nanos};
-use crate::verdict::design::Outage;
-use crate::verdict::design::outcome::FaultTest;
 use crate::verdict::design::server_loss::hides_servers;
+use crate::verdict::outage::Outage;
 
 /// The most jobs per client with which short jobs are made to last until a fault. It bounds the time of a
 /// run.
@@ -110,9 +109,9 @@ fn outlast_pause(scenario: &mut Scenario, design: &Design) -> Result<()> {
     Ok(())
 }
 
-/// Returns the experiment of these runs, with so many more jobs that some start after its fault has healed.
-pub(crate) fn outlasting(runs: FaultTest, design: &Design) -> Result<Experiment> {
-    let FaultTest { test, lacks_replica, mut scenario, .. } = runs;
+/// Returns an experiment with so many more jobs that some start after its fault has healed.
+pub(crate) fn outlasting(experiment: Experiment, design: &Design) -> Result<Experiment> {
+    let Experiment { test, lacks_replica, mut scenario } = experiment;
     let jobs = scenario.parameters_of(design.row().lock).jobs().high;
     design.adjust(&mut scenario, "jobs", Span::exactly(jobs * MORE_JOBS))?;
     Ok(Experiment { test, scenario, lacks_replica })

@@ -28,7 +28,7 @@ use crate::definition::scenario::{Row, Scenario};
 use crate::execution::rerun::Rerun;
 use crate::execution::row::{Liveness, SeedResult};
 use crate::syntax::quantity::{Span, nanos};
-use crate::verdict::design::Outage;
+use crate::verdict::outage::Outage;
 
 /// The number of instants at which a holder is stopped. It is prime, so that they do not align with renewals.
 pub(crate) const INSTANTS: u32 = 47;

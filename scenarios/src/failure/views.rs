@@ -1,15 +1,14 @@
-//! Maps what each detector reports, such as a `Cause`, a `ClientBug` or a job's `Mistake`, to its catalogue entry.
+//! Maps what each detector reports, such as a `Cause` or a `ClientBug`, to its catalogue entry.
 //!
-//! Those types were released before the catalogue, so they remain. The matches are exhaustive wherever the type
-//! allows it, so that a new variant does not compile without an entry.
+//! The matches are exhaustive, so that a new variant does not compile without an entry.
 
 use fencepost_checker::finding::{Blame, ClientBug};
 use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_models::client::lock::ClientMisuse;
 
+use super::Failure;
 use super::entries::{calls, expiry, held, ownership, schedule, server, unobtained, writes};
-use super::{Failure, JobView};
-use crate::verdict::{Cause, job};
+use crate::verdict::Cause;
 
 /// Returns what happens, in full sentences. Returns `None` if only the run can say.
 pub fn describe(cause: Cause) -> Option<&'static str> {
@@ -146,74 +145,6 @@ impl Failure {
     }
 }
 
-/// A mistake that an audit has found in a job, in the words of its entry.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct JobWording {
-    /// Its name in JSON.
-    pub name: &'static str,
-    /// A sentence that states it, with the job's own locks and data.
-    pub finding: String,
-    /// The instruction that removes it.
-    pub fix: &'static str,
-}
-
-impl JobWording {
-    /// Words a mistake.
-    pub fn of(mistake: &job::Mistake) -> JobWording {
-        use job::Mistake::*;
-        let (failure, subjects): (&Failure, &[&String]) = match mistake {
-            // No incident is diagnosed as one of these, so they have no entry.
-            LockWithoutTransaction(lock) => {
-                return JobWording {
-                    name: "lock-without-transaction",
-                    finding: format!(
-                        "The job's lock ({lock}) holds nothing: it is taken outside a transaction, and so ends with its statement."
-                    ),
-                    fix: "Begin a transaction before the lock, on the same connection, and commit it after the last write.",
-                };
-            }
-            LockOfNoRow(table) => {
-                return JobWording {
-                    name: "lock-of-no-row",
-                    finding: format!(
-                        "The job's FOR UPDATE on {table} matched no row, and so locked nothing."
-                    ),
-                    fix: "Lock a row that always exists, or take an advisory lock.",
-                };
-            }
-            EarlyInvalidation(key) => {
-                return JobWording {
-                    name: "invalidation-before-commit",
-                    finding: format!(
-                        "The key {key} is deleted before the commit, so it is filled again with the old value."
-                    ),
-                    fix: "Delete the key after the commit. A reader that is already under way can still store an old value, so \
-                          also give the key a short lifetime, or put the row's version in its name.",
-                };
-            }
-            ReadBeforeLock(data) => (&calls::READ_BEFORE_LOCK, &[data]),
-            ReleaseBeforeCommit(lock) => (&calls::RELEASE_BEFORE_COMMIT, &[lock]),
-            WriteAfterRelease(lock) => (&calls::EARLY_RELEASE, &[lock]),
-            DifferentLocks(first, second) => (&calls::DIFFERENT_NAMES, &[first, second]),
-            OneSidedLock(lock) => (&calls::ONE_SIDED_LOCK, &[lock]),
-            IgnoredRefusal(lock) => (&calls::IGNORED_REFUSAL, &[lock]),
-            NoLock => (&calls::NO_LOCK, &[]),
-            SharedLock(lock) => (&ownership::NON_ATOMIC_ACQUIRE, &[lock]),
-            IgnoredRowCount => (&writes::IGNORED_ROW_COUNT, &[]),
-            OtherConnection(lock) => (&writes::WRITE_ON_OTHER_CONNECTION, &[lock]),
-            NoFence(lock) => (&writes::NO_FENCE, &[lock]),
-            NoIdempotencyKey => (&writes::NO_IDEMPOTENCY_KEY, &[]),
-        };
-        let JobView { name, finding: template } =
-            failure.in_job.unwrap_or(JobView { name: failure.name, finding: failure.description });
-        // One pass, because a subject is the user's text and can contain braces.
-        let mut subjects = subjects.iter().map(|subject| subject.as_str());
-        let finding =
-            template.split("{}").flat_map(|part| [part, subjects.next().unwrap_or_default()]).collect();
-        JobWording { name, finding, fix: failure.fix }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -222,30 +153,5 @@ mod tests {
     fn every_command_finds_the_same_entry_for_one_failure() {
         let entry = Failure::of_mistake(Mistake::ReleaseBeforeCommit);
         assert_eq!(Failure::of_bug(ClientBug::ReleasedWithOpenWrite), entry);
-        assert_eq!(JobWording::of(&job::Mistake::ReleaseBeforeCommit("k".to_owned())).fix, entry.fix);
-    }
-
-    #[test]
-    fn a_job_audit_keeps_its_released_names_and_the_text_of_a_lock() {
-        use crate::failure::views::job::Mistake::*;
-        let lock = || "{}".to_owned();
-        for (mistake, name) in [
-            (ReadBeforeLock(lock()), "read-before-lock"),
-            (ReleaseBeforeCommit(lock()), "release-before-commit"),
-            (WriteAfterRelease(lock()), "write-after-release"),
-            (DifferentLocks(lock(), lock()), "different-locks"),
-            (OneSidedLock(lock()), "one-sided-lock"),
-            (IgnoredRefusal(lock()), "ignored-refusal"),
-            (IgnoredRowCount, "ignored-row-count"),
-            (SharedLock(lock()), "shared-lock"),
-            (NoLock, "no-lock"),
-            (OtherConnection(lock()), "other-connection"),
-            (NoFence(lock()), "no-fence"),
-            (NoIdempotencyKey, "no-idempotency-key"),
-        ] {
-            let wording = JobWording::of(&mistake);
-            assert_eq!(wording.name, name);
-            assert_eq!(wording.finding.matches("{}").count(), format!("{mistake:?}").matches("{}").count());
-        }
     }
 }

@@ -1,18 +1,17 @@
 //! The built-in scenarios, and loading by name or path.
 
-use std::fs;
-use std::io::{self, Read};
+use std::io;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use fencepost_models::catalogue;
-use thiserror::Error;
 
 use crate::definition::scenario::Scenario;
 use crate::file::diagnostic::ScenarioError;
-use crate::file::folder::{self, Contents, FILE_BYTES_MAX};
+use crate::file::folder::{self, Contents};
 use crate::file::prune;
-use crate::syntax::nearest::{after_colon, did_you_mean};
+use crate::syntax::load::{LoadError, read_file, read_text};
+use crate::syntax::nearest::did_you_mean;
 use crate::syntax::shell::STDIN;
 
 /// A built-in scenario.
@@ -183,55 +182,18 @@ pub fn find(name: &str) -> Option<&'static Builtin> {
     offered().into_iter().flatten().find(|builtin| builtin.name == name)
 }
 
-/// An error from loading a scenario.
-#[expect(missing_docs, reason = "the error messages document the fields")]
-#[derive(Debug, Error)]
-pub enum LoadError {
-    /// No built-in scenario has this name.
-    #[error("there is no scenario `{name}`{}\n{ways_on}", after_colon(.nearest))]
-    Unknown {
-        name: String,
-        /// A "did you mean" suggestion.
-        nearest: Option<String>,
-        /// A hint on how to find a scenario.
-        #[doc(alias = "hint")]
-        ways_on: String,
-    },
-    /// There is no such file.
-    #[error("{path}: there is no such file")]
-    NotFound { path: String },
-    /// The path is a directory.
-    #[error("{path}: this is a directory, not a scenario file\n{found}")]
-    Directory {
-        path: String,
-        /// The contents of the directory.
-        found: Box<Contents>,
-    },
-    /// The file exceeds the size limit.
-    #[error("{path}: this file is larger than {} KiB, the limit for a scenario", FILE_BYTES_MAX / 1024)]
-    TooBig { path: String },
-    /// The file is not UTF-8.
-    #[error("{path}: this is not UTF-8 text (byte {at})")]
-    NotText {
-        path: String,
-        /// The offset of the first invalid byte.
-        at: usize,
-    },
-    /// The file cannot be read.
-    #[error("{path}: {error}")]
-    Unreadable { path: String, error: io::Error },
-    /// The file is not a valid scenario.
-    #[error(transparent)]
-    Invalid(#[from] ScenarioError),
-}
-
 fn unknown_name_hint(name: &str) -> String {
     let path = if Path::new(name).is_file() { format!("./{name}") } else { format!("./{name}.toml") };
     format!("`fencepost list scenarios` shows all; a file needs its path, such as {path}")
 }
 
-fn directory_error(path: &str) -> LoadError {
-    LoadError::Directory { path: path.to_owned(), found: Box::new(Contents::of(Path::new(path))) }
+/// Fails for a directory, and lists the scenarios and designs in it.
+pub(crate) fn refuse_directory(path: &str) -> Result<(), LoadError> {
+    if path == STDIN || !Path::new(path).is_dir() {
+        return Ok(());
+    }
+    let details = format!(", not a scenario file\n{}", Contents::of(Path::new(path)));
+    Err(LoadError::Directory { path: path.to_owned(), details })
 }
 
 /// Loads a scenario from stdin for `-`, from a file if the argument has a path separator or ends in `.toml`, and
@@ -242,6 +204,7 @@ pub fn load(name_or_path: &str) -> Result<Scenario, LoadError> {
         return Ok(Scenario { argument: STDIN.to_owned(), ..Scenario::parse("stdin", "stdin", &text)? });
     }
     if folder::is_path(name_or_path) {
+        refuse_directory(name_or_path)?;
         let (text, is_plain_file) = read_file(name_or_path)?;
         let stem = Path::new(name_or_path).file_stem().and_then(|stem| stem.to_str());
         let mut scenario = Scenario::parse(stem.unwrap_or(name_or_path), name_or_path, &text)?;
@@ -251,47 +214,13 @@ pub fn load(name_or_path: &str) -> Result<Scenario, LoadError> {
         }
         return Ok(scenario);
     }
-    match find(name_or_path) {
-        Some(builtin) => Ok(builtin.scenario()?),
-        None if Path::new(name_or_path).is_dir() => Err(directory_error(name_or_path)),
-        None => Err(LoadError::Unknown {
-            name: name_or_path.to_owned(),
-            nearest: did_you_mean(name_or_path, all().iter().map(|builtin| builtin.name)),
-            ways_on: unknown_name_hint(name_or_path),
-        }),
+    if let Some(builtin) = find(name_or_path) {
+        return Ok(builtin.scenario()?);
     }
-}
-
-/// Returns the label and the text of a file, or of stdin for `-`.
-pub(crate) fn read_argument(path: &str) -> Result<(&str, String), LoadError> {
-    match path {
-        STDIN => Ok(("stdin", read_text("stdin", io::stdin().lock())?)),
-        _ => read_file(path).map(|(text, _)| (path, text)),
-    }
-}
-
-/// Returns the text of a file, and whether it can be read again.
-fn read_file(path: &str) -> Result<(String, bool), LoadError> {
-    let unreadable = |error: io::Error| match error.kind() {
-        io::ErrorKind::NotFound => LoadError::NotFound { path: path.to_owned() },
-        _ => LoadError::Unreadable { path: path.to_owned(), error },
-    };
-    let file = fs::File::open(path).map_err(unreadable)?;
-    let metadata = file.metadata().map_err(unreadable)?;
-    if metadata.is_dir() {
-        return Err(directory_error(path));
-    }
-    Ok((read_text(path, file)?, metadata.is_file()))
-}
-
-fn read_text(path: &str, stream: impl Read) -> Result<String, LoadError> {
-    let unreadable = |error| LoadError::Unreadable { path: path.to_owned(), error };
-    let mut bytes = Vec::new();
-    // A pipe has no known size, so read one extra byte to detect oversized input.
-    stream.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)?;
-    if bytes.len() as u64 > FILE_BYTES_MAX {
-        return Err(LoadError::TooBig { path: path.to_owned() });
-    }
-    String::from_utf8(bytes)
-        .map_err(|error| LoadError::NotText { path: path.to_owned(), at: error.utf8_error().valid_up_to() })
+    refuse_directory(name_or_path)?;
+    Err(LoadError::Unknown {
+        name: name_or_path.to_owned(),
+        nearest: did_you_mean(name_or_path, all().iter().map(|builtin| builtin.name)),
+        ways_on: unknown_name_hint(name_or_path),
+    })
 }

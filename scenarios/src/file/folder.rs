@@ -2,23 +2,20 @@
 
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
-use std::fmt;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
+use std::{fmt, fs, io};
 
 use thiserror::Error;
 use toml::de::DeTable;
 
 use crate::definition::scenario::Scenario;
+use crate::syntax::load::FILE_BYTES_MAX;
 use crate::syntax::shell::quoted;
 
 /// The maximum number of scenarios or subdirectories listed.
 const SHOWN_MAX: usize = 20;
 /// The maximum number of unrelated files listed, enough to recognize the directory.
 const OTHERS_MAX: usize = 5;
-/// The size limit of a scenario file. Real ones are a page or two long.
-pub(super) const FILE_BYTES_MAX: u64 = 1 << 20;
-
 /// A summary of a directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Contents {

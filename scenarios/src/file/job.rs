@@ -2,11 +2,11 @@
 
 use toml::de::{DeTable, DeValue};
 
-use super::builtin::{self, LoadError};
 use super::diagnostic::{Problem, ScenarioError};
 use super::read::section::{Reader, Section};
 use crate::definition::job::{Job, Setting};
-use crate::definition::keys::{Absent, Key, Value, key};
+use crate::syntax::key::{Absent, Key, Value, key};
+use crate::syntax::load::{self, LoadError};
 use crate::syntax::shell::{STDIN, quoted};
 
 /// The name and version of the format.
@@ -21,12 +21,12 @@ impl Job {
     /// # Errors
     /// Fails if the file cannot be read, or has anything that is unknown.
     pub fn load(path: &str) -> Result<Job, LoadError> {
-        let (label, text) = builtin::read_argument(path)?;
+        let (label, text) = load::read_argument(path)?;
         Ok(Job { file: (path != STDIN).then(|| path.into()), ..Job::parse(label, &text)? })
     }
 
     fn parse(label: &str, text: &str) -> Result<Job, ScenarioError> {
-        let table = super::read::table(label, text)?;
+        let table = crate::file::read::section::table(label, text)?;
         let mut reader = Reader::new(text);
         let job = document(&mut reader, table.get_ref());
         if reader.problems.is_empty() {

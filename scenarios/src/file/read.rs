@@ -14,7 +14,6 @@ mod per_lock;
 pub(crate) mod section;
 
 use fencepost_models::catalogue::{self, WORKLOADS};
-use toml::Spanned;
 use toml::de::DeTable;
 
 use crate::definition::fault::scene::Scene;
@@ -24,8 +23,11 @@ use crate::definition::parameters::Parameters;
 use crate::definition::scenario::{self, Scenario};
 use crate::file::diagnostic::{Problem, ScenarioError};
 use crate::file::read::fault::read as read_faults;
+use crate::file::read::section::table;
+use crate::syntax::key;
+use crate::syntax::unknown_lock::Advice;
 use per_lock::Inherited;
-use section::{Reader, Section};
+use section::{Piece, Reader, Section};
 
 impl Scenario {
     /// Parses a scenario.
@@ -43,14 +45,6 @@ impl Scenario {
     }
 }
 
-/// Parses TOML, and reports a syntax error as a diagnostic.
-pub(crate) fn table<'t>(label: &str, text: &'t str) -> Result<Spanned<DeTable<'t>>, ScenarioError> {
-    DeTable::parse(text).map_err(|error| {
-        let problem = Problem::new(error.span().unwrap_or(0..0), "this is not valid TOML");
-        ScenarioError::new(label, text, vec![problem.label(error.message())])
-    })
-}
-
 /// Returns `true` if a text is meant as a design file, even one with errors.
 pub(crate) fn is_design(text: &str) -> bool {
     let (table, _) = DeTable::parse_recoverable(text);
@@ -64,7 +58,7 @@ pub(crate) fn is_design(text: &str) -> bool {
 /// Returns the error for a TOML file that is not meant as a scenario, whose keys would each be reported otherwise.
 fn other_kind_of_file(table: &DeTable<'_>, text: &str) -> Option<Problem> {
     let format = table.get(keys::FORMAT_KEY.name).and_then(|format| format.get_ref().as_str());
-    if format == Some(super::job::FORMAT) {
+    if format == Some("fencepost.job/1") {
         let problem = Problem::new(0..0, "this is a job file, not a scenario");
         return Some(problem.help("run it with `fencepost audit`"));
     }
@@ -72,7 +66,7 @@ fn other_kind_of_file(table: &DeTable<'_>, text: &str) -> Option<Problem> {
         let problem = Problem::new(0..0, "this is a design file, not a scenario");
         return Some(problem.help("run it with `fencepost review` or `fencepost suite`"));
     }
-    let has_known_key = HEAD.iter().flat_map(keys::Key::spellings).any(|key| table.contains_key(key));
+    let has_known_key = HEAD.iter().flat_map(key::Key::spellings).any(|key| table.contains_key(key));
     if !table.is_empty() && !has_known_key {
         let message = "this is not a scenario file: it has none of the expected keys";
         let help = "`fencepost scenario gc-pause --print` prints one to start from";
@@ -92,7 +86,7 @@ fn document<'t>(
         reader.report(problem);
         return None;
     }
-    let mut file = Section::new("a scenario file", keys::names(HEAD), table, 0..0);
+    let mut file = Section::new("a scenario file", key::names(HEAD), table, 0..0);
     // Check the format first, because another version may have different keys.
     head::format(reader, &mut file)?;
 
@@ -164,4 +158,11 @@ fn document<'t>(
         );
     }
     Some(scenario)
+}
+
+/// Reports a name that is no lock, with advice.
+pub(crate) fn report_unknown_lock(reader: &mut Reader<'_>, piece: &Piece<'_>) {
+    let problem = Problem::new(piece.at.clone(), format!("unknown lock `{}`", piece.text));
+    let Advice { reason, help } = Advice::on_lock(piece.text);
+    reader.report(problem.label(reason).help(help));
 }

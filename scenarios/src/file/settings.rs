@@ -6,13 +6,13 @@ use toml::de::{DeTable, DeValue};
 
 use crate::definition::fault::keys::{EVENT_KEYS, POINT_KEYS, PRESET, WHAT};
 use crate::definition::fault::{kinds, presets};
-use crate::definition::keys::{Absent, Key, canonical_name};
 use crate::definition::parameters::{Origin, Parameter, Parameters, has_own_default, scales};
 use crate::definition::scenario::{FORMAT, Row, Scenario};
 use crate::definition::selection::{RowFilter, Selection, SelectionError};
 use crate::file::diagnostic::line_of;
 use crate::syntax::distinct::distinct;
 use crate::syntax::fence_names::fence_label;
+use crate::syntax::key::{Absent, Key, canonical_name};
 
 /// A value and its origin.
 #[derive(Clone, Debug, PartialEq, Eq)]

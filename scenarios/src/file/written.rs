@@ -8,8 +8,8 @@ use fencepost_sim::fault::{Fault, FaultKind, Trigger};
 use crate::definition::fault::keys::{AFTER, AT, EVENT, LASTS, OCCURRENCE, PASSING, POINT, TARGET, WHAT};
 use crate::definition::fault::kinds::{self, CAUSES, SHAPES};
 use crate::definition::fault::{Number, Template, exactly, scene};
-use crate::definition::keys::Key;
 use crate::definition::parameters::literal;
+use crate::syntax::key::Key;
 use crate::syntax::quantity::Kind;
 
 /// Formats a fault as the body of a `[[faults]]` table.

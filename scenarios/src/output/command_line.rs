@@ -3,8 +3,6 @@
 //! A command must repeat the same runs when it is pasted, so it names the program as the user started it, and
 //! carries the scenario's `--set` overrides.
 
-use std::fmt;
-
 use crate::definition::explanation::Counterexample;
 use crate::definition::parameters::{self, DEPLOYMENT, Origin};
 use crate::definition::scenario::{Row, SEEDS_DEFAULT, Scenario, fence_name};
@@ -15,34 +13,10 @@ use crate::file::vary::Vary;
 use crate::output::saved::folder_name;
 use crate::syntax::distinct::distinct;
 use crate::syntax::fence_names::fence_label;
-use crate::syntax::shell::quoted;
+use crate::syntax::shell::{Program, quoted};
 
 pub use crate::syntax::lock_names::lock_flag;
 pub use crate::syntax::shell::STDIN;
-
-/// The shell command that started the program, used as the prefix of suggested commands.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Program(String);
-
-impl Program {
-    /// Creates the prefix for a program started by name or path.
-    pub fn named(name: &str) -> Program {
-        // An empty name or a control character would make the command unusable.
-        let is_name = !name.is_empty() && !name.contains(char::is_control);
-        Program(if is_name { quoted(name) } else { "fencepost".to_owned() })
-    }
-
-    /// Creates the prefix for `cargo run` in the package directory.
-    pub fn cargo_run() -> Program {
-        Program("cargo run --".to_owned())
-    }
-}
-
-impl fmt::Display for Program {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
 
 /// Returns a note that explains the `FILE` placeholder, if the scenario came from stdin.
 pub fn note(scenario: &Scenario) -> Option<&'static str> {

@@ -26,8 +26,9 @@ use crate::execution::exit::Exit;
 use crate::execution::interval::Interval;
 use crate::execution::row::{Example, LinearizabilityTally, RowResult, Verdict};
 use crate::execution::runner::Results;
-use crate::output::command_line::{self, Program};
+use crate::output::command_line;
 use crate::syntax::fence_names::flags_for_json;
+use crate::syntax::shell::Program;
 use crate::verdict::judge::{ExpectationSource, Failure};
 use crate::verdict::{Basis, Claim, Verdicts};
 

@@ -8,6 +8,7 @@ pub mod checks;
 use std::time::Duration;
 
 use crate::Exit;
+use crate::verdict::status::Status;
 pub use checks::{Check, Severity};
 
 /// The results of an audit.
@@ -103,19 +104,6 @@ impl CheckResult {
             (Status::Failed, Severity::Availability) => Exit::Liveness,
         }
     }
-}
-
-/// The status of a check.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Status {
-    /// At least one experiment tested it, and none failed it.
-    Passed,
-    /// An experiment failed it, and again when it was repeated with new processes.
-    Failed,
-    /// It does not apply to this client or server.
-    NotTested,
-    /// It applies, but no experiment decided it, or a failure did not recur.
-    Inconclusive,
 }
 
 /// One event of an experiment.

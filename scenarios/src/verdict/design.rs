@@ -21,35 +21,17 @@ use super::progress::LONG_OUTAGE_NS;
 use super::proof::Proof;
 use super::safeguards::WriteLoss;
 use super::{Claim, has_failed, sound_fences, stuck_runs};
-use crate::definition::design::Test;
-use crate::definition::design::{Design, server_of};
+use crate::definition::design::{Design, Test, server_of};
 use crate::definition::expectation::{Count, Measure};
 use crate::definition::scenario::Row;
 use crate::execution::exit::Exit;
 use crate::execution::row::Verdict;
+use crate::verdict::outage::Outage;
 use outcome::{FaultTest, Outcome};
 use server_loss::{Fate, ServerLoss, hides_servers};
 
 /// The outage below which a takeover is too quick to have waited for any lease.
 const IMMEDIATE_NS: u64 = 1_000_000_000;
-
-/// The longest wait for a lock whose holder or server has stopped.
-///
-/// Outages are ordered by `is_open` first, so an unbounded one is greater than any that ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Outage {
-    /// Whether the outage is unbounded: it had not ended when the run did, so the duration is a lower bound.
-    pub is_open: bool,
-    /// The duration, in nanoseconds.
-    pub ns: u64,
-}
-
-impl Design {
-    /// Returns `true` if the team has limited outages, and this one is longer.
-    pub fn is_exceeded_by(&self, outage: Outage) -> bool {
-        self.max_outage_ns().is_some_and(|max_ns| outage.is_open || outage.ns > max_ns)
-    }
-}
 
 /// A reason why a design does not pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]

@@ -9,13 +9,13 @@ use std::fmt;
 use std::path::Path;
 use std::time::Duration;
 
-use super::audit::Status;
 use super::contact::Contact;
 use crate::Exit;
 use crate::definition::job::{Allowance, Condition, Job, Schedule};
 use crate::definition::storage::Storage;
 use crate::syntax::shell::quoted;
 use crate::verdict::fix::{Cycle, Fix};
+use crate::verdict::status::Status;
 
 /// The results of a job's audit.
 #[derive(Clone, Debug, Default)]

@@ -58,3 +58,6 @@ pub fn efficiency(row: &RowResult, duplicates_max: u64) -> Verdict {
         Verdict::Pass
     }
 }
+
+/// The default budget of an efficiency lock: duplicate runs per fault in 10,000 jobs.
+pub const DUPLICATES: u64 = 10;

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use fencepost_models::client::lock::LockInfo;
-use fencepost_scenarios::file::builtin::{self, LoadError};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::syntax::load::LoadError;
 use fencepost_scenarios::{Check, fence_name};
 
 #[test]

@@ -4,7 +4,8 @@ use fencepost_scenarios::Scenario;
 use fencepost_scenarios::definition::fault::keys::{EVENT_KEYS, POINT_KEYS};
 use fencepost_scenarios::definition::fault::kinds;
 use fencepost_scenarios::definition::keys::per_lock::SETUP;
-use fencepost_scenarios::definition::keys::{Absent, FIXED, HEAD, JUDGED, Key, SELECTING};
+use fencepost_scenarios::definition::keys::{FIXED, HEAD, JUDGED, SELECTING};
+use fencepost_scenarios::syntax::key::{Absent, Key};
 
 type File = dyn Fn(&[String]) -> String;
 
@@ -104,7 +105,10 @@ fn an_alias_can_replace_its_key_but_not_accompany_it() {
             lines.push(Key { name: alias, ..*key }.line());
             let (old, new) = ((section.file)(&lines), section.with(key, Some(key.example)));
             assert!(parse(&old).unwrap().says_the_same_as(&parse(&new).unwrap()), "{old}");
-            assert!(is_valid(&old) && is_valid(&new), "{old}");
+            assert!(
+                !is_valid(&old) && is_valid(&new),
+                "an editor must offer only the current spelling: {old}"
+            );
 
             lines.push(key.line());
             let both = (section.file)(&lines);

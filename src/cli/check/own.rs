@@ -13,7 +13,7 @@ use fencepost_linear::event::{F, Kind, Value};
 use fencepost_linear::formats::write_jsonl;
 use fencepost_logs::{Source, Status};
 use fencepost_reports::page::histories::Part;
-use fencepost_reports::terminal::check::Native;
+use fencepost_reports::terminal::check::native::Native;
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::verdict::run::exit_of_history;
 use serde_json::json;

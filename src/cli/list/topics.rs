@@ -13,9 +13,9 @@ use fencepost_scenarios::definition::client;
 use fencepost_scenarios::definition::fault::kinds::{self, CAUSES, End, FaultKindInfo, SHAPES};
 use fencepost_scenarios::definition::fault::presets;
 use fencepost_scenarios::definition::fault::scene::{PARTS, Scene, shown};
-use fencepost_scenarios::definition::keys::{Absent, Key, Value};
 use fencepost_scenarios::definition::parameters::{KnownParameter, all_known};
 use fencepost_scenarios::syntax::fence_names::fence_label;
+use fencepost_scenarios::syntax::key::{Absent, Key, Value};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Topic {

@@ -8,8 +8,8 @@ use fencepost_models::client::lock::LockInfo;
 use fencepost_scenarios::batch::review::Design;
 use fencepost_scenarios::batch::review::design::default_workload;
 use fencepost_scenarios::definition::selection::RowFilter;
-use fencepost_scenarios::file::builtin::LoadError;
 use fencepost_scenarios::file::own_names::settings_for;
+use fencepost_scenarios::syntax::load::LoadError;
 use fencepost_scenarios::{Scenario, SetError};
 
 use super::Arguments;

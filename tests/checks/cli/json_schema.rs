@@ -9,11 +9,11 @@ use std::process::Command;
 
 use fencepost_reports::job::JobCard;
 use fencepost_scenarios::definition::job::Condition;
-use fencepost_scenarios::verdict::audit::Status;
 use fencepost_scenarios::verdict::fix::{Anomaly, Cycle};
 use fencepost_scenarios::verdict::job::{
     ConditionResult, Event, EventKind, Finding, Harm, JobAudit, Mistake, Obstacle,
 };
+use fencepost_scenarios::verdict::status::Status;
 use serde_json::{Value, json};
 
 use crate::support::schema::{assert_described, errors, published, read_from_docs, scenario_schema};

@@ -9,7 +9,7 @@ use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 use fencepost_reports::cluster;
-use fencepost_reports::page::stage;
+use fencepost_reports::page::{parts, stage};
 use fencepost_reports::story::Story;
 use fencepost_scenarios::Row;
 use fencepost_scenarios::definition::selection::{RowFilter, Selection};
@@ -42,8 +42,8 @@ fn open(browser: &Browser, name: &str, config: &RunConfig, edit: impl Fn(String)
         "<!doctype html><meta charset=utf-8><meta name=viewport content='width=device-width'>\
          <style>{}body {{ font-family: var(--font) }}</style>{figure}<script>{}\
          window.stage = new Stage(document.querySelector('.stage'), {{ interactive: true }})</script>",
-        stage::STYLE,
-        stage::SCRIPT
+        parts::STAGE_STYLE,
+        parts::STAGE_SCRIPT
     );
     fs::write(&page, html).unwrap();
     browser.open(&page, "");

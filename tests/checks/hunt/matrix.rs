@@ -4,6 +4,7 @@ use fencepost_checker::finding::Party;
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::DataPlacement;
 use fencepost_scenarios::Row;
+use fencepost_scenarios::batch::matrix::plan::covers;
 use fencepost_scenarios::batch::matrix::{Cell, FAMILIES, Fit};
 use fencepost_scenarios::execution::runner::run_seed;
 use fencepost_scenarios::file::builtin;
@@ -121,7 +122,7 @@ fn assert_uncontradicted(document: &Value, seeds: u64) {
             let row = Row { lock, fence, workload: catalogue::workload("ledger").unwrap() };
             let within = scenarios
                 .iter()
-                .filter(|scenario| scenario.locks.contains(&lock) && family.covers(scenario, lock));
+                .filter(|scenario| scenario.locks.contains(&lock) && covers(family, scenario, lock));
             for scenario in within.filter(|scenario| scenario.workloads.contains(&row.workload)) {
                 for seed in 0..seeds {
                     let analysis = run_seed(&scenario.run_config(row, seed)).unwrap().analysis;

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::verdict::audit::{Audit, Check, CheckResult, Severity, Status};
+use fencepost_scenarios::verdict::audit::{Audit, Check, CheckResult, Severity};
+use fencepost_scenarios::verdict::status::Status;
 use serde_json::Value;
 
 use crate::support::schema::{assert_described, published};

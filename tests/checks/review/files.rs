@@ -6,7 +6,7 @@ use std::path::Path;
 use fencepost_reports::junit::whole_junit;
 use fencepost_scenarios::batch::review::Design;
 use fencepost_scenarios::batch::suite::{DesignOutcome, Report};
-use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::shell::Program;
 use serde_json::{Value, json};
 
 use super::{text, words};

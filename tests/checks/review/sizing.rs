@@ -1,6 +1,7 @@
 //! Lease sizing, against closed forms that the implementation does not use.
 
 use fencepost_scenarios::batch::review::Exposure;
+use fencepost_scenarios::batch::review::size_lease;
 use fencepost_scenarios::execution::runner::Options;
 
 use super::{design, run, text, words};
@@ -11,7 +12,7 @@ const MS: i64 = 1_000_000;
 fn exposure(lock: &str, settings: &str, lease_s: i64, pauses_ms: &[i64]) -> Exposure {
     let pauses_ns = Vec::from_iter(pauses_ms.iter().map(|ms| ms * MS));
     let risks =
-        design(lock, "off", settings).size_lease(&[lease_s * 1_000 * MS], &pauses_ns, &Options::default());
+        size_lease(&design(lock, "off", settings), &[lease_s * 1_000 * MS], &pauses_ns, &Options::default());
     risks.unwrap()[0].exposure
 }
 

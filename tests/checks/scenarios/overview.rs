@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::output::command_line;
+use fencepost_scenarios::syntax::shell::Program;
 use serde_json::Value;
 
 use crate::support::{Ran, fencepost, scratch};

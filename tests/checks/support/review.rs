@@ -8,7 +8,7 @@ use fencepost_reports::terminal;
 pub use fencepost_scenarios::batch::review::Stage;
 use fencepost_scenarios::batch::review::{Design, Review, exit};
 use fencepost_scenarios::execution::runner::Options;
-use fencepost_scenarios::output::command_line::Program;
+use fencepost_scenarios::syntax::shell::Program;
 use serde_json::Value;
 
 use super::{Ran, fencepost, scratch};

@@ -7,7 +7,7 @@
 use fencepost_scenarios::definition::job::is_query;
 
 use super::testbed::Testbed;
-use crate::Error;
+use crate::job::error::Error;
 use crate::job::record::Ending;
 use crate::job::servers::tables::QueryError;
 use crate::process::poll;

@@ -20,8 +20,8 @@ use fencepost_scenarios::definition::job::Condition;
 
 use super::testbed::copy::Blueprint;
 use super::testbed::{Pace, Testbed};
-use crate::Error;
 use crate::job::comparison::profile::Profile;
+use crate::job::error::Error;
 use crate::job::operator::Operator;
 use crate::job::record::serial::{Order, SerialRun};
 use crate::job::record::{ServerInfo, Trial};

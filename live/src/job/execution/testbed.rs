@@ -24,7 +24,7 @@ use fencepost_scenarios::verdict::contact::Actor;
 use super::instance::Host;
 use super::placeholder::Identity;
 use super::stacks::Sampler;
-use crate::Error;
+use crate::job::error::Error;
 use crate::job::guard::Guard;
 use crate::job::guard::workspace::Workspace;
 use crate::job::operator::Operator;

@@ -6,8 +6,8 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::verdict::audit::Status;
 use fencepost_scenarios::verdict::job::{JobAudit, Variety};
+use fencepost_scenarios::verdict::status::Status;
 
 use super::latent::latent_defects;
 use super::timeline::solo_timeline;

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use fencepost_scenarios::definition::job::Condition;
-use fencepost_scenarios::verdict::audit::Status;
 use fencepost_scenarios::verdict::job::{ConditionResult, Finding};
+use fencepost_scenarios::verdict::status::Status;
 
 use super::wording::symptom;
 use crate::job::comparison::verdict::Caveat;

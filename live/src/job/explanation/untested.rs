@@ -6,8 +6,8 @@
 //! stores its deadline as `Sun, 01 Mar 2026 12:00:00 GMT`. That must not look like a pass.
 
 use fencepost_scenarios::definition::job::{Condition, Job, Setting};
-use fencepost_scenarios::verdict::audit::Status;
 use fencepost_scenarios::verdict::job::ConditionResult;
+use fencepost_scenarios::verdict::status::Status;
 
 use super::wording::flags_for;
 use crate::job::comparison::hold::Hold;

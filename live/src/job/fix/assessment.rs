@@ -2,13 +2,13 @@
 
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::definition::job::{Allowance, Condition};
-use fencepost_scenarios::verdict::audit::Status;
 use fencepost_scenarios::verdict::fix::FixStatus;
 use fencepost_scenarios::verdict::job::{ConditionResult, JobAudit};
+use fencepost_scenarios::verdict::status::Status;
 
 use super::candidates::repeats_only;
 use super::second_item::SecondItem;
-use crate::Error;
+use crate::job::error::Error;
 use crate::job::record::Ending;
 
 /// The outcome of testing one fix.

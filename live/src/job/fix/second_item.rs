@@ -6,7 +6,7 @@
 
 use fencepost_scenarios::verdict::job::Difference;
 
-use crate::Error;
+use crate::job::error::Error;
 use crate::job::execution::testbed::Testbed;
 use crate::job::explanation::access::Term;
 use crate::job::explanation::cycle::{Basis, History, Operation};

@@ -11,8 +11,7 @@ use fencepost_scenarios::definition::job::Job;
 
 use super::Guard;
 use super::view::{self, LineVisitor, Node, View};
-use crate::adapter::shell;
-use crate::process::{Context, Directory, Result, lock};
+use crate::process::{Context, Directory, Result, lock, shell};
 
 /// The variable that names the directory for Python's compiled modules.
 const PYTHON_CACHE: &str = "PYTHONPYCACHEPREFIX";

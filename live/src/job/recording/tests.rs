@@ -7,8 +7,8 @@ use std::io::Read;
 
 use fencepost_scenarios::Exit;
 use fencepost_scenarios::definition::job::{Schedule, Setting};
-use fencepost_scenarios::verdict::audit::Status;
 use fencepost_scenarios::verdict::job::{ConditionResult, JobAudit};
+use fencepost_scenarios::verdict::status::Status;
 use flate2::read::GzDecoder;
 
 use super::Recording;

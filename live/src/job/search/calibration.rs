@@ -22,6 +22,7 @@ use crate::job::comparison::normaliser::Normaliser;
 use crate::job::comparison::profile::Profile;
 use crate::job::comparison::selection::exact_name_of;
 use crate::job::comparison::trace::Trace;
+use crate::job::error::Error;
 use crate::job::explanation::wording::flags_for;
 use crate::job::record::exchange::{Exchange, Server};
 use crate::job::record::mask::Mask;
@@ -29,7 +30,7 @@ use crate::job::record::serial::{Order, SerialRun, SerialRuns};
 use crate::job::record::state::{Place, Rows};
 use crate::job::record::{Ending, JOB, ServerInfo, Trial};
 use crate::job::runner::{Abort, Experiment, Purpose, Runner};
-use crate::{Error, ProcessError};
+use crate::process::Error as ProcessError;
 
 /// The exit codes of a shell for a command that it cannot run.
 const NOT_A_COMMAND: [i32; 2] = [126, 127];

@@ -4,8 +4,8 @@
 //! was tested.
 
 use fencepost_scenarios::definition::job::{Condition, Schedule, Switches};
-use fencepost_scenarios::verdict::audit::Status;
 use fencepost_scenarios::verdict::job::{ConditionResult, Finding, JobAudit};
+use fencepost_scenarios::verdict::status::Status;
 
 use super::{FailedRun, Search};
 use crate::job::comparison::crash::crash_of;

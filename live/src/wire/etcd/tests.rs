@@ -4,7 +4,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use super::*;
-use crate::server::tests::eventually;
+use crate::process::eventually;
 use crate::server::{Cluster, Config, Kind};
 use crate::wire::capture::{Chunk, chunks, transcript};
 

@@ -6,7 +6,8 @@ use fencepost_models::catalogue::behaviour::{has_lease, has_own_retry_delay};
 use fencepost_models::client::profile::Lifetime;
 use fencepost_scenarios::batch::review::Design;
 use fencepost_scenarios::syntax::quantity::written_duration;
-use fencepost_scenarios::verdict::audit::{Audit, Behaviour, Check, LossDetection, Status};
+use fencepost_scenarios::verdict::audit::{Audit, Behaviour, Check, LossDetection};
+use fencepost_scenarios::verdict::status::Status;
 
 use super::{Model, status};
 use crate::audit::measured::time;

@@ -4,10 +4,10 @@ use fencepost_scenarios::batch::review::{Design, Exposure, LeaseRisk};
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 
-use crate::numbers::grouped;
+use crate::numbers::{exact, grouped};
 use crate::page::chart::{FAINT, INK, LINE, PANEL, WARN, plot};
+use crate::review::Sizing;
 use crate::review::sizing::{is_own, rate};
-use crate::review::{Sizing, exact};
 
 const FONT: (&str, u32) = ("sans-serif", 17);
 /// The factor by which the horizontal axis extends beyond the outer points.

@@ -1,9 +1,10 @@
 //! Lays out the steps of a story in columns: time, actor and event, with notes to the right or below.
 
-use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm, core::display_width};
+use textwrap::core::display_width;
+use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 
+use crate::document::step::{Emphasis, Step};
 use crate::story::wording::instant;
-use crate::story::{Emphasis, Step};
 use crate::terminal::paint::Paint;
 
 /// The minimum terminal width at which notes get their own column.

@@ -5,7 +5,7 @@ use fencepost_checker::history::{
     Begin, Belief, Cease, CeaseReason, Check, CheckDepth, Entry, GiveUp, GiveUpReason, LossReason, Lost,
 };
 
-use crate::story::Emphasis;
+use crate::document::step::Emphasis;
 use crate::story::narrator::{Action, Narrator};
 use crate::story::plot::AT_ONCE_NS;
 use crate::story::wording::span;

@@ -8,7 +8,7 @@ use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::workload::Words;
 
-use crate::story::Emphasis;
+use crate::document::step::Emphasis;
 use crate::story::narrator::{Action, Narrator};
 use crate::story::plot::{Plot, noun};
 use crate::story::servers::Design;

@@ -7,7 +7,7 @@
 use fencepost_checker::history::{CheckDepth, Entry, Nemesis, NodeId, StopKind, WorkerId};
 
 use super::condition::condition;
-use crate::story::Emphasis;
+use crate::document::step::Emphasis;
 use crate::story::narrator::{Action, Narrator};
 use crate::story::wording::span;
 

@@ -8,7 +8,7 @@ use fencepost_checker::chronicle::{Booking, DebitEnd};
 use fencepost_checker::history::{Apply, Compared, DebitId, Entry, F, Hold, Op, Refuse, RefuseReason, Value};
 use fencepost_models::workload::Words;
 
-use crate::story::Emphasis;
+use crate::document::step::Emphasis;
 use crate::story::narrator::{Action, Narrator, NearMiss};
 use crate::story::plot::noun;
 use crate::story::wording::{debits, instant, money, plain, span, token};

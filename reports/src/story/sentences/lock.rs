@@ -8,7 +8,7 @@ use fencepost_models::base::rpc::NoReply;
 use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_models::client::lock::ClientMisuse;
 
-use crate::story::Emphasis;
+use crate::document::step::Emphasis;
 use crate::story::narrator::{Action, Narrator, Repeat};
 use crate::story::plot::{AT_ONCE_NS, OpOutcome, noun};
 use crate::story::wording::{enumeration, in_words, instant, is_or_are, plain, span, token};

@@ -7,7 +7,7 @@ use fencepost_checker::history::{Authority, Block, By, End, EndCause, Entry, Eve
 use fencepost_models::recording::notes::Note;
 use fencepost_scenarios::verdict::{Blocker, Keeper, Lapse};
 
-use crate::story::Emphasis;
+use crate::document::step::Emphasis;
 use crate::story::narrator::{Action, Narrator, Repeat};
 use crate::story::plot::{AT_ONCE_NS, Plot};
 use crate::story::servers::Design;

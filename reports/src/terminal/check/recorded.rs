@@ -13,15 +13,14 @@ use fencepost_logs::check::report::{fails_on_double_holders, skipped};
 use fencepost_logs::check::timing::{Phase, timing};
 use fencepost_logs::skipped::Skipped;
 use fencepost_logs::{Holders, Labels, Overlap, Report, Status};
-use fencepost_scenarios::output::command_line::Program;
 use fencepost_scenarios::syntax::quantity;
+use fencepost_scenarios::syntax::shell::Program;
 
 use super::{View, counted, explanation, model, omitted, resolve, size};
 use crate::document::Block;
-use crate::numbers::{grouped, wrapped};
+use crate::numbers::{exact, grouped, wrapped};
 use crate::render::terminal::command_lines;
-use crate::review::exact;
-use crate::scene::Scene;
+use crate::scene::recorded::scene_of;
 use crate::signal::Signal;
 use crate::story::wording::{instant, span};
 use crate::terminal::lanes;
@@ -36,7 +35,7 @@ const MARGIN: usize = 4;
 
 /// Renders a report. With `view.is_short`, renders only the verdict and the notes that qualify it.
 pub fn recorded(name: &str, report: &Report, view: View) -> String {
-    let scene = if view.is_short { None } else { Scene::recorded(report) };
+    let scene = if view.is_short { None } else { scene_of(report) };
     let timeline = scene.map(|(scene, caption)| {
         let picture = lanes::picture(&scene, view.width.saturating_sub(MARGIN), Paint::new(view.colour));
         let has_writes = scene.lanes.iter().any(|lane| !lane.writes.is_empty());

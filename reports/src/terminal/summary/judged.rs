@@ -4,7 +4,8 @@
 //! The problems come first ([`alarms`]), and then a sentence on the overall outcome.
 
 use fencepost_models::catalogue::behaviour::has_lease;
-use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::output::command_line;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::judge::{ExpectationSource, Failure};
 use fencepost_scenarios::verdict::requirement::Requirement;
 use fencepost_scenarios::verdict::{is_stalled, stuck_runs};

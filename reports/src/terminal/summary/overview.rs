@@ -1,6 +1,7 @@
 //! The sections that open every tabular summary of a scenario, and the suggested commands that close the short one.
 
-use fencepost_scenarios::output::command_line::{self, Program};
+use fencepost_scenarios::output::command_line;
+use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::Verdicts;
 use fencepost_scenarios::{Results, Scenario};
 

@@ -10,9 +10,9 @@ use fencepost_checker::analysis::Promise;
 use fencepost_checker::finding::Assumption;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::workload::Pace;
-use fencepost_scenarios::batch::matrix::DUPLICATES;
 use fencepost_scenarios::definition::expectation::{Check, Count, Party};
 use fencepost_scenarios::syntax::fence_names::fence_label;
+use fencepost_scenarios::verdict::progress::DUPLICATES;
 use fencepost_scenarios::verdict::{Verdicts, efficiency, is_stalled};
 use fencepost_scenarios::{Results, RowResult, Scenario, Verdict};
 

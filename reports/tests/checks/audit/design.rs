@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use fencepost_reports::audit::DesignFile;
 use fencepost_scenarios::batch::review::Design;
-use fencepost_scenarios::verdict::audit::{Audit, Check, LossDetection, Status};
+use fencepost_scenarios::verdict::audit::{Audit, Check, LossDetection};
+use fencepost_scenarios::verdict::status::Status;
 
 use super::samples::{broken, clean, set, step};
 

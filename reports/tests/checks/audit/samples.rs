@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use fencepost_scenarios::verdict::audit::{Audit, Check, CheckResult, LossDetection, Status, Step};
+use fencepost_scenarios::verdict::audit::{Audit, Check, CheckResult, LossDetection, Step};
+use fencepost_scenarios::verdict::status::Status;
 
 pub fn step(ms: u64, actor: &str, action: &str, result: &str) -> Step {
     let mut step = Step::default();

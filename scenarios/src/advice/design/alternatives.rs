@@ -14,7 +14,8 @@ use super::{IDLE_NS, SECOND, duration};
 use crate::advice::safeguards::separate_data;
 use crate::definition::design::{Test, server_of};
 use crate::file::change::Change;
-use crate::verdict::design::{Evidence, Outage};
+use crate::verdict::design::Evidence;
+use crate::verdict::outage::Outage;
 
 impl Evidence<'_> {
     /// Returns the changes for a row lock in the database that holds the data, for conditional writes alone,

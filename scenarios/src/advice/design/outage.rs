@@ -14,9 +14,10 @@ use super::{IDLE_NS, SECOND, duration, set};
 use crate::definition::design::{Design, Test};
 use crate::file::change::Change;
 use crate::syntax::quantity::Span;
+use crate::verdict::design::Evidence;
 use crate::verdict::design::outcome::FaultTest;
 use crate::verdict::design::server_loss::{ServerLoss, replicated};
-use crate::verdict::design::{Evidence, Outage};
+use crate::verdict::outage::Outage;
 
 /// The most times that one timer expires in an outage. A greater excess over the limit has another cause.
 const EXPIRIES_MAX: u64 = 4;

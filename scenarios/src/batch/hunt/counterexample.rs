@@ -16,8 +16,7 @@ use crate::definition::selection::Selection;
 use crate::execution::runner::{Options, run_scenario, run_with_liveness};
 use crate::experiment::builder::Builder;
 use crate::file::diagnostic::ScenarioError;
-use crate::output::command_line::Program;
-use crate::syntax::shell::quoted;
+use crate::syntax::shell::{Program, quoted};
 use crate::verdict::judge;
 
 /// A scenario that reproduces a finding.
@@ -183,7 +182,8 @@ mod tests {
     use fencepost_models::catalogue;
 
     use super::*;
-    use crate::batch::hunt::{Allowance, Request, defaults};
+    use crate::batch::hunt::{Allowance, Request};
+    use crate::experiment::defaults;
 
     #[test]
     fn every_generated_trial_reads_back_as_the_same_run() {

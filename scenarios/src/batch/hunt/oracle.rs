@@ -229,7 +229,8 @@ mod tests {
     use fencepost_models::catalogue;
 
     use super::*;
-    use crate::batch::hunt::{Request, defaults};
+    use crate::batch::hunt::Request;
+    use crate::experiment::defaults;
 
     #[test]
     fn a_run_that_ends_after_its_last_write_has_the_same_data() {

@@ -6,8 +6,8 @@ use serde::Serialize;
 use super::advice::ADVICE;
 use super::{Cell, Cost, Evidence, FAMILIES, Family, Fit, Matrix, Search, best_fence};
 use crate::definition::scenario::fence_name;
-use crate::output::command_line::Program;
 use crate::output::json::{RowDocument, row_documents};
+use crate::syntax::shell::Program;
 use crate::verdict::{Basis, Claim};
 
 /// Name and version of the format.

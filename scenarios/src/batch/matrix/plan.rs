@@ -25,31 +25,27 @@ pub(super) fn unfenced(lock: &'static LockInfo) -> Row {
     Row { lock, fence: FenceMode::Off, workload: catalogue::workload("ledger").expect("it is built in") }
 }
 
-impl Family {
-    /// Returns `true` if a scenario is within this class for a lock: it injects only such faults, keeps the resource
-    /// healthy, and changes only the load and the timing.
-    pub fn covers(&self, scenario: &Scenario, lock: &'static LockInfo) -> bool {
-        let is_within = |fault: &Template| {
-            self.kinds.contains(&kinds::of(&fault.what).name)
-                && !matches!(&fault.target, Target::Node(name) if name == LEDGER)
-                && can_strike(fault, unfenced(lock)).is_ok()
+/// Returns `true` if a scenario is within a class for a lock: it injects only such faults, keeps the resource
+/// healthy, and changes only the load and the timing.
+pub fn covers(family: &Family, scenario: &Scenario, lock: &'static LockInfo) -> bool {
+    let is_within = |fault: &Template| {
+        family.kinds.contains(&kinds::of(&fault.what).name)
+            && !matches!(&fault.target, Target::Node(name) if name == LEDGER)
+            && can_strike(fault, unfenced(lock)).is_ok()
+    };
+    let is_neutral = |parameter: &Parameter| {
+        let Some(known) = parameter.known().filter(|_| parameter.origin != Origin::Default) else {
+            return true;
         };
-        let is_neutral = |parameter: &Parameter| {
-            let Some(known) = parameter.known().filter(|_| parameter.origin != Origin::Default) else {
-                return true;
-            };
-            let is_foreign = !known.is_set_by(lock.family);
-            // A duration that is zero by default turns a feature on.
-            let is_timing = known.kind == Kind::Duration
-                && parse(known.kind, known.default).is_ok_and(|default| default.high > 0);
-            let is_load = ["clients", "jobs", "renewals"].contains(&known.name);
-            is_foreign || is_timing || is_load || parameter.written == known.default
-        };
-        let faults = scenario.faults_of(lock);
-        !faults.is_empty()
-            && faults.iter().all(is_within)
-            && scenario.parameters_of(lock).iter().all(is_neutral)
-    }
+        let is_foreign = !known.is_set_by(lock.family);
+        // A duration that is zero by default turns a feature on.
+        let is_timing = known.kind == Kind::Duration
+            && parse(known.kind, known.default).is_ok_and(|default| default.high > 0);
+        let is_load = ["clients", "jobs", "renewals"].contains(&known.name);
+        is_foreign || is_timing || is_load || parameter.written == known.default
+    };
+    let faults = scenario.faults_of(lock);
+    !faults.is_empty() && faults.iter().all(is_within) && scenario.parameters_of(lock).iter().all(is_neutral)
 }
 
 /// Returns the searches for the locks of a part: with each client as it is, and without its deadline check.
@@ -67,7 +63,7 @@ pub(super) fn tasks(finished: &Finished, builtin: &[Scenario], seeds: u64) -> Ve
         let is_relevant = |scenario: &&Scenario| {
             scenario.locks.iter().any(|listed| listed.family == lock.family)
                 && scenario.workloads.contains(&unfenced(lock).workload)
-                && family.covers(scenario, lock)
+                && covers(family, scenario, lock)
         };
         known.extend(
             builtin.iter().filter(is_relevant).map(|scenario| (scenario.clone(), (0..known_seeds).collect())),

@@ -14,6 +14,7 @@ use super::stopped_holder::mid_operation;
 use super::{Condition, Defect, Design, FaultTest, Outage, Outcome, ReviewError, StallSource, Witness};
 use crate::advice::safeguards::no_mistake;
 use crate::batch::hunt::{Budget, Counterexample, Hunt, Property, Report};
+use crate::batch::review::runs::hunt_of;
 use crate::batch::shard::Shard;
 use crate::definition::design::Test;
 use crate::definition::fault::PAUSE;
@@ -149,7 +150,7 @@ impl Assessment {
         is_given: bool,
         options: &Options,
     ) -> Result<Assessment, ReviewError> {
-        let (prepared, probe) = (design.hunt(Property::Data)?, Probe::new(design, options.stop)?);
+        let (prepared, probe) = (hunt_of(&design, Property::Data)?, Probe::new(design, options.stop)?);
         let takeover = probe.outage(&PAUSE)?;
         let mut assessment = Assessment::scripted(design, &probe, takeover, SEEDS, prepared, options)?;
         assessment.stop_holder(&probe)?;
@@ -236,7 +237,8 @@ impl Assessment {
             // Blocked writes are an outage. The data is tested by work that outlasts it.
             if test.result.writes_applied == 0 && test.result.jobs > 0 && baseline.result.writes_applied > 0 {
                 let blocks_lock = test.cut_off_outage_ns().is_some();
-                test = FaultTest { blocks_writes: true, blocks_lock, ..run(outlasting(test, design)?)? };
+                test =
+                    FaultTest { blocks_writes: true, blocks_lock, ..run(outlasting(test.into(), design)?)? };
             }
             faults.push(test);
         }
@@ -342,7 +344,7 @@ impl Assessment {
         self.hunt = Some(report);
         // A short hunt finds a bad token far more often than the rare schedule in which that loses data.
         if self.design.relies_on_tokens() && !self.needs_fix() {
-            let hunt = self.design.hunt(Property::Contract)?;
+            let hunt = hunt_of(&self.design, Property::Contract)?;
             let report = finished(&hunt, start(&hunt), options)?;
             let breaks = report.findings.into_iter().filter(|finding| finding.breaks(Promise::Tokens));
             self.token_breaks = breaks.map(|finding| finding.counterexample).collect();

@@ -7,8 +7,7 @@ use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::harness::behaviour::DATA;
 use fencepost_models::workload::{Harm, Pace, WORKLOADS, WorkloadInfo};
 
-use super::{Design, ReviewError};
-use crate::batch::hunt::{self, Hunt, HuntError, Property, Request};
+use crate::definition::design::Design;
 use crate::definition::design::{
     overrides, pooled_by, refusal, server_of, why_unsimulated, with_external_data,
 };
@@ -16,6 +15,7 @@ use crate::definition::parameters::{DEPLOYMENT, Parameter, Parameters};
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection};
 use crate::definition::storage::Storage;
+use crate::experiment::ExperimentError;
 use crate::file::change::Change;
 use crate::file::own_names::own_name;
 use crate::output::command_line::lock_flag;
@@ -30,16 +30,13 @@ const LEASE_MIN_NS: i64 = 100_000_000;
 const CLIENT_TIMES: [&str; 6] = ["lease", "work", "retry", "latency", "timeout", "give_up_after"];
 const TIME_MAX_NS: i64 = 24 * 3_600 * 1_000_000_000;
 
-/// The longest slow or lossy link in the search of a design with a long lease and heartbeats.
-const FLAKY_MAX_NS: i64 = 120_000_000_000;
-
 /// A function that returns why a row does not get a setting, or `None` if it does.
 type Objection = fn(&Scenario, Row, &Parameter) -> Option<String>;
 
 impl Design {
     /// Returns the scenario to which the settings of a review are applied.
     pub fn defaults() -> Scenario {
-        Scenario { name: "review".to_owned(), ..hunt::defaults() }
+        Scenario { name: "review".to_owned(), ..crate::experiment::defaults() }
     }
 
     /// Returns one design for each lock of `filter`, with the overrides of `scenario` that apply to that lock.
@@ -47,16 +44,19 @@ impl Design {
     /// # Errors
     /// Fails if a name is unknown, a lock or workload does not support the fence, or the runs of no lock would follow
     /// an override.
-    pub fn select(scenario: &Scenario, filter: &RowFilter) -> Result<Vec<Design>, ReviewError> {
-        check_fences(filter).map_err(ReviewError::Invalid)?;
+    pub fn select(scenario: &Scenario, filter: &RowFilter) -> Result<Vec<Design>, ExperimentError> {
+        check_fences(filter).map_err(ExperimentError::Invalid)?;
         let designs = Design::select_unless(why_unsimulated, scenario, filter)?;
-        designs.iter().try_for_each(Design::check_lease).map_err(ReviewError::Invalid)?;
+        designs.iter().try_for_each(Design::check_lease).map_err(ExperimentError::Invalid)?;
         Ok(designs)
     }
 
     /// Selects designs like [`Design::select`], but keeps a setting that the lock has and its runs do not follow. A
     /// diagnosis chooses its own workloads, and can name such a setting as a cause.
-    pub fn select_for_diagnosis(scenario: &Scenario, filter: &RowFilter) -> Result<Vec<Design>, ReviewError> {
+    pub fn select_for_diagnosis(
+        scenario: &Scenario,
+        filter: &RowFilter,
+    ) -> Result<Vec<Design>, ExperimentError> {
         Design::select_unless(refusal, scenario, filter)
     }
 
@@ -64,10 +64,12 @@ impl Design {
         objection: Objection,
         scenario: &Scenario,
         filter: &RowFilter,
-    ) -> Result<Vec<Design>, ReviewError> {
-        let mut rows = Selection::of(scenario, filter).map_err(HuntError::from)?.rows;
+    ) -> Result<Vec<Design>, ExperimentError> {
+        let mut rows = Selection::of(scenario, filter)
+            .map_err(|error| ExperimentError::Invalid(error.to_string()))?
+            .rows;
         rows.dedup_by_key(|(row, _)| row.lock);
-        check_testable(&scenario.parameters).map_err(|(_, why)| ReviewError::Invalid(why))?;
+        check_testable(&scenario.parameters).map_err(|(_, why)| ExperimentError::Invalid(why))?;
         for setting in overrides(scenario) {
             let refusals = Vec::from_iter(rows.iter().filter_map(|(row, _)| {
                 Some(format!("{} ({})", row.lock.name, objection(scenario, *row, setting)?))
@@ -76,7 +78,7 @@ impl Design {
             let is_for_all = [MISTAKE.name, DATA.name].contains(&&*setting.name)
                 || rows.iter().any(|(row, _)| pooled_by(&setting.name, row.lock).is_some());
             if refusals.len() == rows.len() || is_for_all && !refusals.is_empty() {
-                return Err(ReviewError::Invalid(format!(
+                return Err(ExperimentError::Invalid(format!(
                     "--set {} does not apply to {}\nomit it, or change the rest of the design to match",
                     scenario.parameters.flag(&setting.name),
                     refusals.join(", ")
@@ -87,11 +89,11 @@ impl Design {
     }
 
     /// Creates a design with those overrides of `given` that the runs of the row follow.
-    pub(crate) fn new(given: &Scenario, row: Row) -> Result<Design, ReviewError> {
+    pub(crate) fn new(given: &Scenario, row: Row) -> Result<Design, ExperimentError> {
         Design::new_unless(why_unsimulated, given, row)
     }
 
-    fn new_unless(objection: Objection, given: &Scenario, row: Row) -> Result<Design, ReviewError> {
+    fn new_unless(objection: Objection, given: &Scenario, row: Row) -> Result<Design, ExperimentError> {
         let mut scenario = Design::defaults();
         // The name of the row's lock includes its deployment.
         for setting in overrides(given)
@@ -112,7 +114,7 @@ impl Design {
     }
 
     /// Fails if the real servers reject the lease, in place of which the runs would use another.
-    pub(super) fn check_lease(&self) -> Result<(), String> {
+    pub(crate) fn check_lease(&self) -> Result<(), String> {
         let (lock, lease) = (self.row.lock, self.parameters().lease());
         let mut limits_ns = [lease.low, lease.high].into_iter().filter_map(|asked_ns| {
             Some(lock.granted_lease_ns(asked_ns)).filter(|granted_ns| *granted_ns != asked_ns)
@@ -134,7 +136,7 @@ impl Design {
     /// # Errors
     /// Fails if the lock keeps the data elsewhere, if the storage cannot implement the design's fence, or if a library
     /// could be meant to keep its lock in that storage too.
-    pub fn with_storage(self, storage: Storage) -> Result<Design, ReviewError> {
+    pub fn with_storage(self, storage: Storage) -> Result<Design, ExperimentError> {
         let Row { lock, fence, workload } = self.row;
         let (name, title) = (lock.name, storage.title());
         // The owner of an API can add any check, although a review cannot advise that.
@@ -174,20 +176,20 @@ impl Design {
         } else {
             return Ok(Design { storage: Some(storage), ..self });
         };
-        Err(ReviewError::Invalid(why))
+        Err(ExperimentError::Invalid(why))
     }
 
     /// States that the data is on other servers than the lock, so that the lock's settings do not affect it.
     ///
     /// # Errors
     /// Fails if the lock keeps the data in its own store.
-    pub fn with_separate_storage(self) -> Result<Design, ReviewError> {
+    pub fn with_separate_storage(self) -> Result<Design, ExperimentError> {
         match self.row.lock {
-            _ if self.sets_data("shared") => Err(ReviewError::Invalid(
+            _ if self.sets_data("shared") => Err(ExperimentError::Invalid(
                 "data=shared keeps the data on the lock's servers, so the storage is not separate\nomit one of the two".to_owned(),
             )),
             lock if lock.data == DataPlacement::Elsewhere => Ok(Design { is_separate: true, ..self }),
-            lock => Err(ReviewError::Invalid(format!(
+            lock => Err(ExperimentError::Invalid(format!(
                 "{} keeps the data in the lock's own store, so the storage is not separate\n{}",
                 lock.name,
                 for_external_data(lock)
@@ -206,11 +208,11 @@ impl Design {
     ///
     /// # Errors
     /// Fails if the design has no limit.
-    pub fn accepting_server_loss(self) -> Result<Design, ReviewError> {
+    pub fn accepting_server_loss(self) -> Result<Design, ExperimentError> {
         if self.max_outage_ns.is_none() {
             let why = "accepting the loss of the server has no effect without an outage limit\n\
                        set the limit (--max-outage, or max_outage in a file), or omit this";
-            return Err(ReviewError::Invalid(why.to_owned()));
+            return Err(ExperimentError::Invalid(why.to_owned()));
         }
         Ok(Design { accepts_server_loss: true, ..self })
     }
@@ -224,7 +226,7 @@ impl Design {
         fence: Option<&str>,
         workload: Option<&str>,
         settings: &[String],
-    ) -> Result<Design, ReviewError> {
+    ) -> Result<Design, ExperimentError> {
         self.amended_for(None, fence, workload, settings)
     }
 
@@ -235,7 +237,7 @@ impl Design {
         fence: Option<&str>,
         workload: Option<&str>,
         settings: &[String],
-    ) -> Result<Design, ReviewError> {
+    ) -> Result<Design, ExperimentError> {
         let mut scenario = self.scenario.clone();
         settings.iter().try_for_each(|setting| scenario.set(setting))?;
         let has_implied_workload = self.has_implied_workload && workload.is_none();
@@ -256,7 +258,7 @@ impl Design {
     }
 
     /// Returns the design with another lock and fence, without the settings that no longer apply.
-    pub(super) fn replaced(&self, changes: &[Change]) -> Option<Design> {
+    pub(crate) fn replaced(&self, changes: &[Change]) -> Option<Design> {
         let row = changes.iter().fold(self.row, |row, change| match *change {
             Change::Lock(lock) => Row { lock, ..row },
             Change::Fence(fence) => Row { fence, ..row },
@@ -273,7 +275,7 @@ impl Design {
 
     /// Returns the changed design, or `None` if the change is invalid, has no effect or is already in effect. It lacks
     /// the settings that the change leaves without effect, because a review would refuse those.
-    pub(super) fn with(&self, change: &Change) -> Option<Design> {
+    pub(crate) fn with(&self, change: &Change) -> Option<Design> {
         let (changed, row) = change.apply(&self.scenario, self.row)?;
         let design = Design { row, scenario: Design::new(&changed, row).ok()?.scenario, ..self.clone() };
         let suits_lock = |setting: &Parameter| {
@@ -285,10 +287,10 @@ impl Design {
         is_valid.then_some(design)
     }
 
-    pub(super) fn with_lease(&self, ns: i64) -> Result<Design, ReviewError> {
+    pub(crate) fn with_lease(&self, ns: i64) -> Result<Design, ExperimentError> {
         let mut design = self.clone();
         design.scenario.set_to("lease", Span::exactly(ns))?;
-        check_testable(design.parameters()).map_err(|(_, why)| ReviewError::Invalid(why))?;
+        check_testable(design.parameters()).map_err(|(_, why)| ExperimentError::Invalid(why))?;
         Ok(design)
     }
 
@@ -320,28 +322,9 @@ impl Design {
 
     /// Returns the settings of a hunt as `key=value`. The lease is part of the design, so it is fixed even at its
     /// default.
-    fn hunt_settings(&self) -> Vec<String> {
+    pub fn hunt_settings(&self) -> Vec<String> {
         let lease = has_lease(self.row.lock).then(|| self.parameters().flag("lease"));
         distinct(self.run_settings().into_iter().chain(lease))
-    }
-
-    /// Prepares a hunt that cannot vary the design's settings.
-    pub(super) fn hunt(&self, property: Property) -> Result<Hunt, ReviewError> {
-        let mut scenario = hunt::defaults();
-        // Some job length outlasts any timeout, so a stall that needs an invented one says nothing about the design.
-        let work = (property == Property::Liveness).then(|| self.parameters().flag("work"));
-        for setting in distinct(self.hunt_settings().into_iter().chain(work)) {
-            scenario.set(&setting)?;
-        }
-        let request = Request {
-            fence: Some(fence_name(self.row.fence).to_owned()),
-            workload: Some(self.row.workload.name.to_owned()),
-            property,
-            ..Request::new(self.row.lock.name)
-        };
-        // No heartbeat is skipped while a link is flaky.
-        let flaky_max_ns = (self.skips_idling() && self.row.lock.has_heartbeats()).then_some(FLAKY_MAX_NS);
-        Ok(Hunt::new(&scenario, &request)?.with_flaky_links_up_to(flaky_max_ns))
     }
 
     /// States the settings of a design that have no effect, or that its library's users would take for others. For a
@@ -378,7 +361,7 @@ pub fn default_workload(
 
 /// Fails if a filter gives a scheduled job a fence that needs a read. Another workload would suit the fence, but it
 /// would not have the job's failures.
-pub(super) fn check_fences(filter: &RowFilter) -> Result<(), String> {
+pub(crate) fn check_fences(filter: &RowFilter) -> Result<(), String> {
     let workloads = filter.workloads.iter().filter_map(|name| catalogue::workload(name));
     for scheduled in workloads.filter(|workload| workload.pace == Pace::AtEachTick) {
         let mut fences = filter.fences.iter().filter_map(|name| catalogue::fence(name));
@@ -423,7 +406,7 @@ fn deployment_in(lock: &'static LockInfo, storage: Storage) -> Option<&'static s
 }
 
 /// Fails with the name of a parameter that rules out a meaningful review, and the reason.
-pub(super) fn check_testable(parameters: &Parameters) -> Result<(), (&'static str, String)> {
+pub(crate) fn check_testable(parameters: &Parameters) -> Result<(), (&'static str, String)> {
     let is_too_long =
         |name: &&str| parameters.get(name).is_some_and(|parameter| parameter.span.high > TIME_MAX_NS);
     let (name, why) = if parameters.clients().low < 2 {

@@ -34,12 +34,6 @@ impl Serialize for Review {
     }
 }
 
-impl Serialize for Outage {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        json!({ "ns": self.ns, "lower_bound": self.is_open }).serialize(serializer)
-    }
-}
-
 /// Converts the wait after a deployment, which is `None` if the lock passed on at once.
 fn deployment_outage(wait: Option<Sighting>) -> Outage {
     match wait {

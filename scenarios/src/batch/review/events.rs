@@ -6,6 +6,7 @@ use super::{Design, ReviewError, aimed};
 use crate::batch::hunt::Property;
 use crate::batch::hunt::trial::HuntTrial;
 use crate::batch::incident::deployment_outage;
+use crate::batch::review::runs::hunt_of;
 use crate::execution::runner::Options;
 use crate::verdict::design::is_fenced;
 use crate::verdict::incident::Sighting;
@@ -34,7 +35,7 @@ fn flush(design: &Design, options: &Options) -> Result<Option<bool>, ReviewError
     if !(FLUSH.is_of)(design.row().lock.family.aims) {
         return Ok(None);
     }
-    let hunt = design.hunt(Property::Data)?;
+    let hunt = hunt_of(&design, Property::Data)?;
     let observe = |trial: &HuntTrial| {
         hunt.observe_alone(&hunt.config(trial), options.stop).ok_or(ReviewError::Interrupted)
     };

@@ -51,7 +51,7 @@ pub(super) fn run_forms(
         // An outage that the end of its run cut short is only a lower bound, so it cannot show that the limit is met.
         for _ in 0..EXTENSIONS_MAX {
             if test.cut_off_outage_ns().zip(design.max_outage_ns()).is_some_and(|(ns, max_ns)| ns <= max_ns) {
-                test = run(outlasting(test, &design)?)?;
+                test = run(outlasting(test.into(), &design)?)?;
             }
         }
         if form.must_fire || !test.result.lacks_fault() {
@@ -68,6 +68,7 @@ mod tests {
     use super::*;
     use crate::Scenario;
     use crate::batch::hunt::Property;
+    use crate::batch::review::runs::hunt_of;
     use crate::definition::expectation::Measure;
     use crate::experiment::server_loss::{Form, forms_at_requests, losses};
     use crate::verdict::design::server_loss::{Fate, ServerLoss, Victim};
@@ -126,7 +127,8 @@ mod tests {
             ("redis-managed", &["controller"]),
         ] {
             let design = limited(lock, "");
-            let (probe, hunt) = (Probe::new(&design, None).unwrap(), design.hunt(Property::Data).unwrap());
+            let (probe, hunt) =
+                (Probe::new(&design, None).unwrap(), hunt_of(&design, Property::Data).unwrap());
             assert_eq!(probe.helpers, helpers, "{lock}");
             let restart = ServerLoss { victim: Victim::Helper, fate: Fate::Restarts };
             let forms =
@@ -162,7 +164,7 @@ mod tests {
             with_a_primary(&Vec::from_iter(catalogue::libraries().iter().map(|library| library.lock.name)));
         assert!(designs.len() > with_a_primary(&[]).len());
         for design in designs.into_iter().map(|design| design.with_max_outage(MAX_OUTAGE_NS)) {
-            let hunt = design.hunt(Property::Data).unwrap();
+            let hunt = hunt_of(&design, Property::Data).unwrap();
             let forms = forms_at_requests(&design, &Probe::new(&design, None).unwrap()).unwrap();
             let fired = forms.into_iter().filter(|form| form.must_fire).map(|form| {
                 !run_seeds(&design, form.experiment, 3, &hunt, &Options::default())
@@ -188,7 +190,8 @@ mod tests {
             ("redisson@managed", "work=2s..12s", 43..60, false),
         ] {
             let design = limited(lock, settings);
-            let (probe, hunt) = (Probe::new(&design, None).unwrap(), design.hunt(Property::Data).unwrap());
+            let (probe, hunt) =
+                (Probe::new(&design, None).unwrap(), hunt_of(&design, Property::Data).unwrap());
             let tests = run_forms(&design, &probe, SEEDS, &hunt, &Options::default()).unwrap();
             let outage = |test: &FaultTest| {
                 (test.result.measure(Measure::OutageMaxMs).unwrap().value / 1_000, test.hits_replica())
@@ -207,7 +210,8 @@ mod tests {
         let mut stalled = Vec::new();
         for design in with_a_primary(&libraries) {
             let lock = design.row().lock;
-            let (probe, hunt) = (Probe::new(&design, None).unwrap(), design.hunt(Property::Data).unwrap());
+            let (probe, hunt) =
+                (Probe::new(&design, None).unwrap(), hunt_of(&design, Property::Data).unwrap());
             let form = forms(&design, &probe).unwrap().remove(0).experiment;
             let test = run_seeds(&design, form, SEEDS, &hunt, &Options::default()).unwrap();
             assert!(!test.result.lacks_fault() && !test.lacks_replica(), "{}", lock.name);

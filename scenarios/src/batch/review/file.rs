@@ -12,18 +12,19 @@ use super::Design;
 use super::design::{check_fences, check_testable, default_workload};
 use crate::definition::client::library_named;
 use crate::definition::design::{overrides, why_unsimulated};
-use crate::definition::keys::{self, Absent, Key, Names, Value, key};
+use crate::definition::keys;
 use crate::definition::parameters::{Parameter, all_known, known};
 use crate::definition::scenario::Scenario;
 use crate::definition::selection::{RowFilter, Selection};
 use crate::definition::storage::Storage;
-use crate::file::builtin::{self, LoadError};
 use crate::file::diagnostic::{Problem, ScenarioError};
-use crate::file::own_names;
-use crate::file::read::numbers;
 use crate::file::read::section::{Entry, Piece, Reader, Section, entries};
+use crate::file::read::{numbers, report_unknown_lock};
+use crate::file::{builtin, own_names};
 use crate::syntax::escape;
 use crate::syntax::fence_names::{fence_label, fence_labels};
+use crate::syntax::key::{self, Absent, Key, Names, Value, key};
+use crate::syntax::load::{self, LoadError};
 use crate::syntax::quantity::{Kind, written_duration};
 
 /// Name and version of the format of a design file.
@@ -59,7 +60,8 @@ impl Design {
     /// # Errors
     /// Fails if the file cannot be read, or is not a valid design.
     pub fn load(path: &str) -> Result<Design, LoadError> {
-        let (label, text) = builtin::read_argument(path)?;
+        builtin::refuse_directory(path)?;
+        let (label, text) = load::read_argument(path)?;
         Ok(Design::parse(label, &text)?)
     }
 
@@ -68,7 +70,7 @@ impl Design {
     /// # Errors
     /// Anything that is unknown or would have no effect is an error, because it would weaken the gate silently.
     pub fn parse(label: &str, text: &str) -> Result<Design, ScenarioError> {
-        let table = crate::file::read::table(label, text)?;
+        let table = crate::file::read::section::table(label, text)?;
         let mut reader = Reader::new(text);
         match document(&mut reader, table.get_ref()) {
             Some(design) if reader.problems.is_empty() => {
@@ -119,7 +121,7 @@ impl Design {
 
 /// Reads a design, and reports each problem to `reader`. A design can be returned even if there are problems.
 fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Design> {
-    let mut file = Section::new("a design file", keys::names(&KEYS), table, 0..0);
+    let mut file = Section::new("a design file", key::names(&KEYS), table, 0..0);
     format(reader, &mut file, table)?;
     if let Some(problem) = oversized(table) {
         reader.report(problem);
@@ -239,7 +241,7 @@ fn subject<'t>(
                 let unknown = |why| format!("unknown library `{}`: {why}", piece.text);
                 or_report(reader, piece.at.clone(), library_named(piece.text).map_err(unknown));
             } else if lock.is_none() {
-                reader.unknown_lock(&piece);
+                report_unknown_lock(reader, &piece);
             }
             return lock;
         }

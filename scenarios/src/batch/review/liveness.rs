@@ -6,6 +6,7 @@ use fencepost_sim::fault::FaultKind;
 use super::runs::finished;
 use super::{Assessment, Condition, Failure, FaultTest, ReviewError, stopped_holder};
 use crate::batch::hunt::{Budget, Finding, Property};
+use crate::batch::review::runs::hunt_of;
 use crate::batch::shard::Shard;
 use crate::definition::design::Test;
 use crate::definition::expectation::Measure;
@@ -36,9 +37,7 @@ impl Assessment {
     /// Hunts for liveness failures, unless a test has already shown one.
     pub(super) fn search_stalls(&mut self, options: &Options) -> Result<(), ReviewError> {
         if self.stall().is_none() && self.design.has_lock() && !self.evidence().is_broken_at_rest() {
-            let hunt = self
-                .design
-                .hunt(Property::Liveness)?
+            let hunt = hunt_of(&self.design, Property::Liveness)?
                 .with_own_timeout()
                 .with_partitions_up_to(self.partition_max_ns());
             let budget = Budget::Trials((self.trials / TRIALS_DIVISOR).max(TRIALS_MIN));

@@ -1,10 +1,12 @@
 //! Runs one scenario or one hunt on a design.
 
 use super::{Design, FaultTest, ReviewError};
-use crate::batch::hunt::{Hunt, Report};
+use crate::batch::hunt::{Hunt, Property, Report, Request};
+use crate::definition::scenario::fence_name;
 use crate::definition::selection::Selection;
 use crate::execution::runner::{Options, run_scenario};
-use crate::experiment::Experiment;
+use crate::experiment::{self, Experiment};
+use crate::syntax::distinct::distinct;
 
 /// Runs one scripted test in `seeds` seeds. `hunt` only names the cause and the blame of the first harmed run.
 pub(super) fn run_seeds(
@@ -30,6 +32,34 @@ pub(super) fn finished(hunt: &Hunt, mut report: Report, options: &Options) -> Re
     report.complete.then_some(report).ok_or(ReviewError::Interrupted)
 }
 
+/// The longest slow or lossy link in the search of a design with a long lease and heartbeats.
+const FLAKY_MAX_NS: i64 = 120_000_000_000;
+
+/// Prepares a hunt that cannot vary a design's settings.
+pub(super) fn hunt_of(design: &Design, property: Property) -> Result<Hunt, ReviewError> {
+    let mut scenario = experiment::defaults();
+    // Some job length outlasts any timeout, so a stall that needs an invented one says nothing about the design.
+    let work = (property == Property::Liveness).then(|| design.parameters().flag("work"));
+    for setting in distinct(design.hunt_settings().into_iter().chain(work)) {
+        scenario.set(&setting)?;
+    }
+    let request = Request {
+        fence: Some(fence_name(design.row.fence).to_owned()),
+        workload: Some(design.row.workload.name.to_owned()),
+        property,
+        ..Request::new(design.row.lock.name)
+    };
+    // No heartbeat is skipped while a link is flaky.
+    let flaky_max_ns = (design.skips_idling() && design.row.lock.has_heartbeats()).then_some(FLAKY_MAX_NS);
+    Ok(Hunt::new(&scenario, &request)?.with_flaky_links_up_to(flaky_max_ns))
+}
+
+impl From<FaultTest> for Experiment {
+    fn from(FaultTest { test, scenario, lacks_replica, .. }: FaultTest) -> Experiment {
+        Experiment { test, scenario, lacks_replica }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use fencepost_checker::history::FenceMode;
@@ -49,8 +79,13 @@ mod tests {
             Design::new(&Design::defaults(), Row { lock, fence: FenceMode::Idempotency, workload }).unwrap();
         let mut experiment = design.configure(test).unwrap();
         settings.iter().for_each(|setting| experiment.scenario.set(setting).unwrap());
-        let test =
-            run_seeds(&design, experiment, SEEDS, &design.hunt(Property::Data).unwrap(), &Options::default());
+        let test = run_seeds(
+            &design,
+            experiment,
+            SEEDS,
+            &hunt_of(&design, Property::Data).unwrap(),
+            &Options::default(),
+        );
         (design, test.unwrap())
     }
 

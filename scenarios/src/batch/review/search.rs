@@ -16,6 +16,7 @@ use crate::batch::hunt::search::in_order;
 use crate::batch::hunt::trial::HuntTrial;
 use crate::batch::hunt::violation::{Violation, breach};
 use crate::batch::hunt::{Counterexample, Hunt, Property};
+use crate::batch::review::runs::hunt_of;
 use crate::definition::design::Test;
 use crate::definition::fault::scene::is_client;
 use crate::definition::scenario::{Row, Scenario};
@@ -230,7 +231,7 @@ impl Assessment {
             return Some(());
         }
         let property = if is_loss { Property::Data } else { Property::Contract };
-        let hunt = self.design.hunt(property).expect("the hunt for data anomalies was prepared");
+        let hunt = hunt_of(&self.design, property).expect("the hunt for data anomalies was prepared");
         let shrunk =
             if shrinks { Some(hunt.shrink(trial.clone(), violation.group(), options.stop)?) } else { None };
         // A failover that has shrunk to a restart would no longer show what the test claims.

@@ -56,42 +56,45 @@ pub fn leases_for(longest_pause_ns: i64) -> Vec<i64> {
     all[end - LEASES_SHOWN..end].to_vec()
 }
 
-impl Design {
-    /// Returns the risk of each lease, or a single result if the lock has none. `pauses_ns` must be ascending.
-    ///
-    /// # Errors
-    /// [`ReviewError`].
-    pub fn size_lease(
-        &self,
-        leases_ns: &[i64],
-        pauses_ns: &[i64],
-        options: &Options,
-    ) -> Result<Vec<LeaseRisk>, ReviewError> {
-        assert!(pauses_ns.is_sorted(), "the pauses must be ascending");
-        if !has_lease(self.row().lock) {
-            return Ok(vec![self.risk(0, pauses_ns, options)?]);
-        }
-        leases_ns.iter().map(|&ns| self.with_lease(ns)?.risk(ns, pauses_ns, options)).collect()
+/// Returns the risk of each lease, or a single result if the lock has none. `pauses_ns` must be ascending.
+///
+/// # Errors
+/// [`ReviewError`].
+pub fn size_lease(
+    design: &Design,
+    leases_ns: &[i64],
+    pauses_ns: &[i64],
+    options: &Options,
+) -> Result<Vec<LeaseRisk>, ReviewError> {
+    assert!(pauses_ns.is_sorted(), "the pauses must be ascending");
+    if !has_lease(design.row().lock) {
+        return Ok(vec![risk(design, 0, pauses_ns, options)?]);
     }
+    leases_ns.iter().map(|&ns| risk(&design.with_lease(ns)?, ns, pauses_ns, options)).collect()
+}
 
-    fn risk(&self, lease_ns: i64, pauses_ns: &[i64], options: &Options) -> Result<LeaseRisk, ReviewError> {
-        let probe = Probe::new(self, options.stop)?;
-        let granted_ns = nanos(probe.lease);
-        // Clients pace their renewals by the lease that they request.
-        let probe = if granted_ns > lease_ns {
-            Probe::new(&self.with_lease(granted_ns)?, options.stop)?
-        } else {
-            probe
-        };
-        let exposure = if probe.is_outlasted() || probe.overlaps(INSTANTS - 1, 0)? {
-            Exposure::WithoutPause
-        } else if granted_ns == 0 && probe.outage(&PAUSE)?.is_some_and(|outage| outage.is_open) {
-            Exposure::NeverExpires
-        } else {
-            exposure(&probe, pauses_ns, options)?
-        };
-        Ok(LeaseRisk { lease_ns, granted_ns, exposure, outage: probe.outage(&FaultKind::PowerOff)? })
-    }
+fn risk(
+    design: &Design,
+    lease_ns: i64,
+    pauses_ns: &[i64],
+    options: &Options,
+) -> Result<LeaseRisk, ReviewError> {
+    let probe = Probe::new(design, options.stop)?;
+    let granted_ns = nanos(probe.lease);
+    // Clients pace their renewals by the lease that they request.
+    let probe = if granted_ns > lease_ns {
+        Probe::new(&design.with_lease(granted_ns)?, options.stop)?
+    } else {
+        probe
+    };
+    let exposure = if probe.is_outlasted() || probe.overlaps(INSTANTS - 1, 0)? {
+        Exposure::WithoutPause
+    } else if granted_ns == 0 && probe.outage(&PAUSE)?.is_some_and(|outage| outage.is_open) {
+        Exposure::NeverExpires
+    } else {
+        exposure(&probe, pauses_ns, options)?
+    };
+    Ok(LeaseRisk { lease_ns, granted_ns, exposure, outage: probe.outage(&FaultKind::PowerOff)? })
 }
 
 /// Replays the pauses at each of the [`INSTANTS`] of a job, and averages the number that admit a second holder.

@@ -1,8 +1,12 @@
 //! Fast forms of the root package's slow reviews. Each runs only the stages that decide its case.
 
+use fencepost_checker::history::Event;
+use fencepost_models::harness::run::run_compact;
+
 use super::runs::run_seeds;
 use super::*;
 use crate::batch::hunt::Property;
+use crate::batch::review::runs::hunt_of;
 use crate::definition::design::Test;
 use crate::definition::fault::PAUSE;
 use crate::definition::selection::RowFilter;
@@ -11,8 +15,6 @@ use crate::experiment::fitting::scaled;
 use crate::experiment::probe::Probe;
 use crate::verdict::Claim;
 use crate::verdict::safeguards::BlindRetry;
-use fencepost_checker::history::Event;
-use fencepost_models::harness::run::run_compact;
 
 fn design(lock: &str, fence: &str, settings: &str) -> Design {
     let mut scenario = Design::defaults();
@@ -25,7 +27,8 @@ fn design(lock: &str, fence: &str, settings: &str) -> Design {
 fn headline(design: &Design, test: Test) -> FaultTest {
     let probe = Probe::new(design, None).unwrap();
     let scenario = scaled(test, design, &probe, probe.outage(&PAUSE).unwrap()).unwrap();
-    run_seeds(design, scenario, SEEDS, &design.hunt(Property::Data).unwrap(), &Options::default()).unwrap()
+    run_seeds(design, scenario, SEEDS, &hunt_of(&design, Property::Data).unwrap(), &Options::default())
+        .unwrap()
 }
 
 fn headlines(design: &Design) -> Assessment {
@@ -109,7 +112,8 @@ fn a_delayed_write_decides_whether_its_retry_is_safe() {
         ("version", "", false),
     ] {
         let hunt =
-            design("redis", fence, &format!("retry_writes=recompute {load}")).hunt(Property::Data).unwrap();
+            hunt_of(&design("redis", fence, &format!("retry_writes=recompute {load}")), Property::Data)
+                .unwrap();
         let trials = aimed::retries(&hunt, BlindRetry::Write);
         let found = |trial| {
             (
@@ -124,7 +128,8 @@ fn a_delayed_write_decides_whether_its_retry_is_safe() {
 
 #[test]
 fn a_retry_overtakes_its_write_even_if_the_locks_library_multiplexes() {
-    let hunt = design("redisson", "off", "retry_writes=recompute data=shared").hunt(Property::Data).unwrap();
+    let hunt =
+        hunt_of(&design("redisson", "off", "retry_writes=recompute data=shared"), Property::Data).unwrap();
     let trials = aimed::retries(&hunt, BlindRetry::Write);
     let is_overtaken = |trial| {
         let entries = run_compact(&hunt.config(trial)).entries;
@@ -150,7 +155,7 @@ fn a_deployment_can_be_staged_for_every_lock_that_guards_a_ledger() {
         // Without an append-only file, a client that sends WAITAOF never gets its lock.
         let has_aof = lock.family.settings.iter().any(|setting| setting.name == "redis_persistence");
         let settings = if has_aof { "redis_persistence=always" } else { "" };
-        let hunt = design(lock.name, "off", settings).hunt(Property::Data).unwrap();
+        let hunt = hunt_of(&design(lock.name, "off", settings), Property::Data).unwrap();
         aimed::deployments(&hunt).is_empty()
     });
     assert_eq!(Vec::from_iter(locks.map(|lock| lock.name)), [""; 0]);
@@ -160,7 +165,7 @@ fn a_deployment_can_be_staged_for_every_lock_that_guards_a_ledger() {
 fn a_deployment_stops_the_holder_as_its_write_commits() {
     for lock in ["redis", "postgres-for-update", "etcd"] {
         for (restart, is_corrupted) in [("restart=redo", true), ("restart=ask", false)] {
-            let hunt = design(lock, "version", restart).hunt(Property::Data).unwrap();
+            let hunt = hunt_of(&design(lock, "version", restart), Property::Data).unwrap();
             let runs = Vec::from_iter(
                 aimed::deployments(&hunt).iter().map(|trial| hunt.observe(trial, None).unwrap()),
             );
@@ -247,6 +252,6 @@ fn a_changed_design_repeats_each_run_that_its_original_failed() {
 #[test]
 fn a_scenario_that_breaks_the_family_is_tried_on_the_design() {
     let design = design("redisson-sentinel", "off", "");
-    let leads = search::known(&design, &design.hunt(Property::Data).unwrap());
+    let leads = search::known(&design, &hunt_of(&design, Property::Data).unwrap());
     assert!(leads.iter().any(|(_, scenario)| *scenario == Some("wait-loses-election")));
 }

@@ -8,8 +8,8 @@ use super::{Entry, Part, Report, Status};
 use crate::batch::review::{Advisor, Design, Review, ReviewError};
 use crate::execution::exit::Exit;
 use crate::execution::runner::Options;
-use crate::file::builtin::LoadError;
 use crate::file::read::is_design;
+use crate::syntax::load::LoadError;
 
 /// One design file of a suite.
 #[derive(Debug)]

@@ -2,10 +2,10 @@
 
 #![expect(missing_docs, reason = "each key carries its own description")]
 
-use crate::definition::keys::Absent::{Default, Means, Refused};
-use crate::definition::keys::{Key, Names, Value, key, number};
 use crate::syntax::bound::Bound;
 use crate::syntax::distinct::distinct;
+use crate::syntax::key::Absent::{Default, Means, Refused};
+use crate::syntax::key::{Key, Names, Value, key, number};
 use crate::syntax::quantity::{DURATION_MAX, INTEGER_MAX, Kind, Span};
 
 #[doc(alias = "KIND")]

@@ -12,9 +12,8 @@ use fencepost_sim::action::Action;
 use fencepost_sim::fault::{FaultKind as Effect, PauseCause, Shape, Target};
 
 use super::keys::{FAULT, LASTS, LASTS_NEEDED};
-use crate::definition::keys::{Key, Value};
+use crate::syntax::key::{Key, Value};
 
-pub(crate) use network::BIDIRECTIONAL;
 pub(crate) use system::of_system;
 
 /// A kind of fault.
@@ -208,11 +207,5 @@ const fn word(
     meaning: &'static str,
     example: &'static str,
 ) -> Key {
-    crate::definition::keys::key(
-        name,
-        value,
-        crate::definition::keys::Absent::Default(default),
-        meaning,
-        example,
-    )
+    crate::syntax::key::key(name, value, crate::syntax::key::Absent::Default(default), meaning, example)
 }

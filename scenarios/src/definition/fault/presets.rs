@@ -6,7 +6,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::keys::WHAT;
 use super::kinds::{self, FaultKindInfo};
-use crate::definition::keys::canonical_name;
+use crate::syntax::key::canonical_name;
 
 /// A predefined fault.
 #[derive(Clone, Copy, Debug)]

@@ -2,9 +2,9 @@
 
 #![expect(missing_docs, reason = "each key carries its own description")]
 
-use super::Absent::{Default, Means};
-use super::{Key, Names, Value, key};
 use crate::definition::expectation::{Count, Measure};
+use crate::syntax::key::Absent::{Default, Means};
+use crate::syntax::key::{Key, Names, Value, key};
 
 pub const EXPECT_LOCK: Key = key(
     "lock",

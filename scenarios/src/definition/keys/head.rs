@@ -2,10 +2,10 @@
 
 #![expect(missing_docs, reason = "each key carries its own description")]
 
-use super::Absent::{Default, Means, Refused};
 use super::per_lock::{CONTROLS, EXPLAIN, INJECTS, SETUPS};
-use super::{Key, Names, Value, key};
 use crate::definition::scenario::FORMAT;
+use crate::syntax::key::Absent::{Default, Means, Refused};
+use crate::syntax::key::{Key, Names, Value, key};
 
 pub const FORMAT_KEY: Key =
     key("format", Value::Exactly(FORMAT), Refused, "the version of the file format", "1");

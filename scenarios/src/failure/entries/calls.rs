@@ -8,15 +8,11 @@ use crate::definition::incident::Symptom;
 use crate::experiment::stage::{Form, Load, Stage};
 use crate::failure::question::Answer;
 use crate::failure::trace::Trace;
-use crate::failure::{Failure, JobView, Removal};
+use crate::failure::{Failure, Removal};
 use crate::syntax::quantity::Span;
 use crate::verdict::incident::Timing;
 
 pub(in crate::failure) static NO_LOCK: Failure = Failure {
-    in_job: Some(JobView {
-        name: "no-lock",
-        finding: "No lock was seen between the job's read and its write.",
-    }),
     title: "code that runs without the lock",
     evidence: "Log the result of each acquire, which many libraries do not. Look for an ignored result, a path that skips \
                the lock, or an annotation that no proxy applies.",
@@ -35,10 +31,6 @@ pub(in crate::failure) static NO_LOCK: Failure = Failure {
 };
 
 pub(in crate::failure) static IGNORED_REFUSAL: Failure = Failure {
-    in_job: Some(JobView {
-        name: "ignored-refusal",
-        finding: "An instance is refused the lock ({}), and goes on without it.",
-    }),
     traces: &[Trace::NoGrant],
     ..Failure::new(
         "ignored-refusal",
@@ -46,12 +38,6 @@ pub(in crate::failure) static IGNORED_REFUSAL: Failure = Failure {
         "Check the result of the acquire, and wait or skip the job if the lock is taken.",
     )
 };
-
-pub(in crate::failure) static ONE_SIDED_LOCK: Failure = Failure::new(
-    "one-sided-lock",
-    "Only one of the two takes the lock ({}).",
-    "Make every writer of this data take the lock.",
-);
 
 pub(in crate::failure) static WORK_BEFORE_GRANT: Failure = Failure::new(
     "work-before-grant",
@@ -66,10 +52,6 @@ pub(in crate::failure) static WORK_AFTER_GIVING_UP: Failure = Failure::new(
 );
 
 pub(in crate::failure) static DIFFERENT_NAMES: Failure = Failure {
-    in_job: Some(JobView {
-        name: "different-locks",
-        finding: "The instances take different locks: {} and {}.",
-    }),
     title: "different lock names",
     evidence: "Log the full lock name and the server's address in each process. While both run, there are two locks.",
     reword: |_, wording| {
@@ -89,10 +71,6 @@ pub(in crate::failure) static DIFFERENT_NAMES: Failure = Failure {
 };
 
 pub(in crate::failure) static READ_BEFORE_LOCK: Failure = Failure {
-    in_job: Some(JobView {
-        name: "read-before-lock",
-        finding: "The job reads {} before it takes the lock, so the value can be stale.",
-    }),
     title: "a read before the lock",
     evidence: "Both jobs read the same value. Look for a record that is loaded or cached before the acquire.",
     traces: &[Trace::InTurn],
@@ -131,10 +109,6 @@ fn no_done_check(stage: &Stage) -> Vec<Option<Form>> {
 }
 
 pub(in crate::failure) static EARLY_RELEASE: Failure = Failure {
-    in_job: Some(JobView {
-        name: "write-after-release",
-        finding: "The job writes after it has released its lock ({}).",
-    }),
     title: "work that goes on after the release",
     evidence: "The first run logged work after its release. Look for an asynchronous call that outlives the locked \
                block, a lock object that goes out of scope, or a shutdown that releases without stopping the job.",
@@ -148,10 +122,6 @@ pub(in crate::failure) static EARLY_RELEASE: Failure = Failure {
 };
 
 pub(in crate::failure) static RELEASE_BEFORE_COMMIT: Failure = Failure {
-    in_job: Some(JobView {
-        name: "release-before-commit",
-        finding: "The job releases its lock ({}) before it commits, so the next holder reads old data.",
-    }),
     traces: &[Trace::InTurn],
     ..Failure::new(
         "release-before-commit",

@@ -13,7 +13,7 @@ use crate::experiment::stage::{Form, Load, Stage, WAIT_MAX_NS, all, second_clien
 use crate::failure::question::{Answer, LockState};
 use crate::failure::trace::Trace;
 use crate::failure::wording::{Context, Wording};
-use crate::failure::{Failure, JobView, Removal};
+use crate::failure::{Failure, Removal};
 use crate::syntax::quantity::{MS, SECOND};
 use crate::verdict::Cause;
 
@@ -190,7 +190,6 @@ fn client_clock(stage: &Stage) -> Vec<Option<Form>> {
 }
 
 pub(in crate::failure) static NON_ATOMIC_ACQUIRE: Failure = Failure {
-    in_job: Some(JobView { name: "shared-lock", finding: "Both instances obtain the lock ({}) at once." }),
     title: "an acquire that is not atomic",
     evidence: "The second client found the lock free after the first had, but before the first wrote it. Look for a read \
                that a separate write follows, at once or after the job, or a lock table without a unique key.",

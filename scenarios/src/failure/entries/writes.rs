@@ -3,37 +3,7 @@
 //!
 //! Each static is a [`Failure`], with the words in which reports describe it and its fix.
 
-use crate::failure::{Failure, JobView};
-
-pub(in crate::failure) static NO_FENCE: Failure = Failure::new(
-    "no-fence",
-    "The storage accepts a write from an instance whose lease ({}) has expired.",
-    "Check that the lease is still yours in the same transaction or script as the write. A longer lease only makes this rarer.",
-);
-
-pub(in crate::failure) static WRITE_ON_OTHER_CONNECTION: Failure = Failure {
-    in_job: Some(JobView {
-        name: "other-connection",
-        finding: "The write does not use the connection that holds the lock ({}), so it outlives the lock.",
-    }),
-    ..Failure::new(
-        "write-on-other-connection",
-        "The write does not use the connection that holds the lock, so it outlives the lock.",
-        "Take the lock and write in one transaction, on one connection.",
-    )
-};
-
-pub(in crate::failure) static IGNORED_ROW_COUNT: Failure = Failure::new(
-    "ignored-row-count",
-    "A write matches no row, and the job goes on as if it had.",
-    "Check the row count, and roll back if it is 0.",
-);
-
-pub(in crate::failure) static NO_IDEMPOTENCY_KEY: Failure = Failure::new(
-    "no-idempotency-key",
-    "Nothing tells the endpoint that the second call repeats the first.",
-    "Send an Idempotency-Key that is the same in every attempt at this piece of work.",
-);
+use crate::failure::Failure;
 
 pub(in crate::failure) static WRONG_KEY: Failure = Failure::new(
     "wrong-key",

@@ -14,12 +14,14 @@ use super::section::{Entry, Piece, Reader, Section, tables};
 use crate::definition::expectation::{
     Bounds, Check, Comparison, Contract, Count, Expectation, Measure, Party, Relation, Selector,
 };
-use crate::definition::keys::{self, JUDGED, Key, SELECTING};
+use crate::definition::keys::{self, JUDGED, SELECTING};
 use crate::definition::reproduction::{self, Fixed};
 use crate::definition::scenario::Row;
 use crate::file::diagnostic::{Problem, line_of};
+use crate::file::read::report_unknown_lock;
 use crate::syntax::distinct::distinct;
 use crate::syntax::fence_names::{fence_label, fence_labels};
+use crate::syntax::key::{self, Key};
 use crate::syntax::lock_names::{covered_by, locks_named};
 
 /// Reads all expectations, each with its assertions on availability and the failure that it marks as fixed.
@@ -29,7 +31,7 @@ pub(super) fn read<'t>(
     rows: &[Row],
     entry: Option<&Entry<'t>>,
 ) -> Option<Vec<(Expectation, Bounds, Option<Fixed>)>> {
-    let all_keys = keys::names(SELECTING).chain(keys::names(JUDGED)).chain([keys::FIXED.name]);
+    let all_keys = key::names(SELECTING).chain(key::names(JUDGED)).chain([keys::FIXED.name]);
     let sections = tables(reader, entry, "an expectation", all_keys)?;
     let before = reader.problems.len();
     let expectations =
@@ -76,10 +78,7 @@ fn expectation<'t>(
         reader.report(
             Problem::new(at, "this expectation expects nothing")
                 .label("add an assertion, such as `lost_debits = 0`")
-                .help(format!(
-                    "available assertions: {}",
-                    keys::names(JUDGED).collect::<Vec<_>>().join(", ")
-                )),
+                .help(format!("available assertions: {}", key::names(JUDGED).collect::<Vec<_>>().join(", "))),
         );
         return None;
     }
@@ -140,7 +139,7 @@ fn selected_locks<'t>(
         let here: Vec<&'static LockInfo> =
             head.locks.iter().copied().filter(|lock| is_covered(lock)).collect();
         if locks_named(piece.text).is_empty() {
-            reader.unknown_lock(&piece);
+            report_unknown_lock(reader, &piece);
         } else if here.is_empty() {
             not_run(reader, &piece, "locks", &head.locks.iter().map(|lock| lock.name).collect::<Vec<_>>());
         }

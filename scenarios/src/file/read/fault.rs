@@ -12,10 +12,10 @@ use crate::definition::fault::keys::{self, LASTS, PRESET, WHAT, names_of_all};
 use crate::definition::fault::kinds::{self, End, FaultKindInfo};
 use crate::definition::fault::scene::Scene;
 use crate::definition::fault::{Number, Template, presets};
-use crate::definition::keys::Key;
 use crate::file::diagnostic::{Problem, line_of};
 use crate::file::read::numbers::Scope;
 use crate::file::read::section::{Entry, Reader, Section, tables};
+use crate::syntax::key::Key;
 use crate::syntax::quantity::{self, Span};
 
 /// A parsed fault and its 1-based line.

@@ -18,6 +18,7 @@ use crate::definition::keys;
 use crate::definition::scenario::{FORMAT, SEEDS_DEFAULT, SEEDS_MAX, Seeds, applies, rows};
 use crate::file::diagnostic::{Problem, range_of_line};
 use crate::file::read::fault::Read as FaultRead;
+use crate::file::read::report_unknown_lock;
 use crate::syntax::fence_names::fence_labels;
 use crate::syntax::lock_names;
 use crate::syntax::unknown_lock::Advice;
@@ -176,7 +177,7 @@ fn list<'t, T: PartialEq>(
                     .label(format!("remove it: this {what} is already listed under another name")),
             ),
             Some(value) => found.push(Named { value, piece: Some(piece) }),
-            None if entry.key == keys::LOCKS.name => reader.unknown_lock(&piece),
+            None if entry.key == keys::LOCKS.name => report_unknown_lock(reader, &piece),
             None => reader.unknown(&piece, what, names),
         }
     }

@@ -11,11 +11,13 @@ use super::numbers::{self, Scope};
 use super::section::{Entry, Reader, Section, tables};
 use crate::definition::explanation::{Counterexample, Explanation};
 use crate::definition::fault::scene::Scene;
-use crate::definition::keys::{self, per_lock};
+use crate::definition::keys::per_lock;
 use crate::definition::parameters::Parameters;
 use crate::definition::setup::Setup;
 use crate::file::diagnostic::Problem;
 use crate::file::read::fault::read as read_faults;
+use crate::file::read::report_unknown_lock;
+use crate::syntax::key;
 use crate::syntax::lock_names::locks_named;
 
 /// The scenario-wide values that a setup inherits.
@@ -35,7 +37,7 @@ pub(super) fn setups<'t>(
 ) -> Option<Vec<Setup>> {
     let before = reader.problems.len();
     let (mut setups, mut taken) = (Vec::new(), Vec::new());
-    for section in tables(reader, Some(entry), "a setup", keys::names(per_lock::SETUP))? {
+    for section in tables(reader, Some(entry), "a setup", key::names(per_lock::SETUP))? {
         setups.extend(setup(reader, section, inherited, &mut taken, used));
     }
     (reader.problems.len() == before).then_some(setups)
@@ -86,7 +88,7 @@ pub(super) fn explanations<'t>(
     parameters: &Parameters,
 ) -> Option<Vec<(&'static LockInfo, Explanation)>> {
     let (mut explanations, mut taken) = (Vec::new(), Vec::new());
-    for mut section in tables(reader, entry, "an explanation", keys::names(per_lock::EXPLANATION))? {
+    for mut section in tables(reader, entry, "an explanation", key::names(per_lock::EXPLANATION))? {
         let locks = exclusive_locks(reader, &mut section, &mut taken);
         if let Some((locks, explanation)) = locks.zip(explanation(reader, section, parameters)) {
             explanations.extend(locks.into_iter().map(|lock| (lock, explanation.clone())));
@@ -192,7 +194,7 @@ pub(super) fn locks<'t>(reader: &mut Reader<'t>, entry: &Entry<'t>) -> Option<Ve
     for piece in reader.pieces(entry, "a lock, or a list of them")? {
         let named = locks_named(piece.text);
         if named.is_empty() {
-            reader.unknown_lock(&piece);
+            report_unknown_lock(reader, &piece);
             return None;
         }
         locks.extend(named);

@@ -5,12 +5,12 @@
 
 use std::ops::Range;
 
+use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::definition::keys::{Key, canonical_name};
-use crate::file::diagnostic::Problem;
+use crate::file::diagnostic::{Problem, ScenarioError};
+use crate::syntax::key::{Key, canonical_name};
 use crate::syntax::nearest::{did_you_mean, nearest};
-use crate::syntax::unknown_lock::Advice;
 
 /// The most valid names that are listed beside a suggestion. A longer list would hide one that is most likely right.
 const NAMES_BESIDE_SUGGESTION_MAX: usize = 8;
@@ -143,13 +143,6 @@ impl<'t> Reader<'t> {
             }
         }
         Some(pieces)
-    }
-
-    /// Reports a lock that does not exist, with the nearest names.
-    pub fn unknown_lock(&mut self, piece: &Piece<'_>) {
-        let problem = Problem::new(piece.at.clone(), format!("unknown lock `{}`", piece.text));
-        let Advice { reason, help } = Advice::on_lock(piece.text);
-        self.report(problem.label(reason).help(help));
     }
 
     /// Reports an unknown name, with a suggestion or the list of valid names.
@@ -340,4 +333,12 @@ pub(crate) fn type_name(value: &DeValue<'_>) -> &'static str {
         DeValue::Array(_) => "a list",
         DeValue::Table(_) => "a table",
     }
+}
+
+/// Parses TOML, and reports a syntax error as a diagnostic.
+pub(crate) fn table<'t>(label: &str, text: &'t str) -> Result<Spanned<DeTable<'t>>, ScenarioError> {
+    DeTable::parse(text).map_err(|error| {
+        let problem = Problem::new(error.span().unwrap_or(0..0), "this is not valid TOML");
+        ScenarioError::new(label, text, vec![problem.label(error.message())])
+    })
 }

@@ -14,12 +14,11 @@ use fencepost_scenarios::definition::fault::kinds::{self, CAUSES, FaultKindInfo,
 use fencepost_scenarios::definition::fault::presets;
 use fencepost_scenarios::definition::fault::scene::Scene;
 use fencepost_scenarios::definition::keys::per_lock::{EXPLANATION, SETUP};
-use fencepost_scenarios::definition::keys::{
-    Absent, FIXED, HEAD, JUDGED, Key, Names, SEEDS_OF_OTHERS, SELECTING, Value as ValueType,
-};
+use fencepost_scenarios::definition::keys::{FIXED, HEAD, JUDGED, SEEDS_OF_OTHERS, SELECTING};
 use fencepost_scenarios::definition::parameters::{KNOWN, KnownParameter};
 use fencepost_scenarios::syntax::bound::Bound;
 use fencepost_scenarios::syntax::fence_names::fence_labels;
+use fencepost_scenarios::syntax::key::{Absent, Key, Names, Value as ValueType};
 use fencepost_scenarios::syntax::quantity::{INTEGER_MAX, Kind, Span};
 use serde_json::{Map, Value, json};
 
@@ -46,30 +45,13 @@ fn fields(value: Value) -> Map<String, Value> {
 
 /// Returns the schema of a table that accepts only these keys, each in one spelling.
 fn section(keys: &[Key]) -> Map<String, Value> {
-    let (mut properties, mut required, mut rules) = (Map::new(), Vec::new(), Vec::new());
-    for key in keys {
-        let mut property = fields(property(key));
-        properties.insert(key.name.to_owned(), json!(property));
-        let is_required = key.absent == Absent::Refused;
-        let Some(alias) = key.alias() else {
-            required.extend(is_required.then_some(key.name));
-            continue;
-        };
-        property.remove("default");
-        property.insert("description".to_owned(), json!(format!("older spelling of `{}`", key.name)));
-        properties.insert(alias.to_owned(), json!(property));
-        rules.push(match is_required {
-            true => json!({ "oneOf": [{ "required": [key.name] }, { "required": [alias] }] }),
-            false => json!({ "not": { "required": [key.name, alias] } }),
-        });
-    }
+    let properties = Map::from_iter(keys.iter().map(|key| (key.name.to_owned(), property(key))));
+    let required =
+        Vec::from_iter(keys.iter().filter(|key| key.absent == Absent::Refused).map(|key| key.name));
     let mut section =
         fields(json!({ "type": "object", "properties": properties, "additionalProperties": false }));
     if !required.is_empty() {
         section.insert("required".to_owned(), json!(required));
-    }
-    if !rules.is_empty() {
-        section.insert("allOf".to_owned(), json!(rules));
     }
     section
 }
@@ -262,9 +244,7 @@ fn defined(name: &str) -> Value {
 fn fault() -> Value {
     let kind = |kind: &FaultKindInfo| {
         let mut section = section(&kind.keys());
-        for name in WHAT.spellings() {
-            section["properties"][name]["enum"] = json!([kind.name]);
-        }
+        section["properties"][WHAT.name]["enum"] = json!([kind.name]);
         section["properties"][WHAT.name]["description"] = json!(kind.meaning);
         if kind.needs_one {
             section.insert("anyOf".to_owned(), require_any(&kind.own_keys()));
@@ -279,7 +259,7 @@ fn fault() -> Value {
 fn preset() -> Map<String, Value> {
     let optional = |key: &Key| Key { absent: Absent::Means("as in the preset"), ..*key };
     let mut section = section(&[PRESET, AT, optional(&TARGET), optional(&LASTS)]);
-    for name in kinds::all().flat_map(FaultKindInfo::own_keys).flat_map(|key| key.spellings()) {
+    for name in kinds::all().flat_map(FaultKindInfo::own_keys).map(|key| key.name) {
         if let Some(properties) = section["properties"].as_object_mut() {
             properties.entry(name).or_insert(json!({}));
         }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::{Deferral, Halt, QUIET, Run, Until};
-use crate::Error;
+use crate::job::error::Error;
 use crate::job::execution::client::ending_of;
 use crate::job::execution::idle::SETTLING_TIMES_MAX;
 use crate::job::execution::watch::{PROBE, Watch};

@@ -5,7 +5,7 @@
 //! connection, and so can close the cycle.
 
 use super::Run;
-use crate::Error;
+use crate::job::error::Error;
 use crate::job::execution::watch::Watch;
 use crate::job::record::exchange::Exchange;
 use crate::job::record::{A, B};

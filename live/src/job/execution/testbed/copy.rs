@@ -7,7 +7,7 @@ use fencepost_logs::secrets::Secrets;
 use fencepost_scenarios::definition::job::Job;
 
 use super::{Pace, Testbed};
-use crate::Error;
+use crate::job::error::Error;
 use crate::job::execution::placeholder::Identity;
 use crate::job::guard::{Guard, Node};
 use crate::job::operator::Operator;

@@ -4,7 +4,7 @@
 //! comparison see the edited requests as the job's own. A constraint is added to the database instead.
 
 use super::Testbed;
-use crate::Error;
+use crate::job::error::Error;
 use crate::job::record::patch::Patch;
 use crate::job::servers::relay::Relays;
 use crate::job::servers::tables::{QueryError, Tables};

@@ -10,12 +10,13 @@ use std::time::{Duration, Instant};
 use fencepost_scenarios::definition::job::{Job, Preparation, Trigger};
 
 use super::{Testbed, overdue};
+use crate::job::error::Error;
 use crate::job::execution::client::{ending_of, excerpt_of, send_request};
 use crate::job::execution::instance::Host;
 use crate::job::execution::placeholder::{Identity, PreparationStep, preparation_steps};
 use crate::job::record::{Ending, Program};
+use crate::job::redact;
 use crate::job::servers::tables::QueryError;
-use crate::{Error, redact};
 
 /// The time for which a service sleeps with only other ports open before the user is told. That is no error,
 /// because it can open one for metrics long before its own.

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use super::explore::{Anomaly, Case, anomaly, assert_safe};
 use super::{Procedure, Reply, Store, Values, file, requests, start, values};
+use crate::process::eventually;
 use crate::process::{Process, START_TIMEOUT, find, search_path};
-use crate::server::tests::eventually;
 use crate::server::{Cluster, Kind, system};
 
 const READ_COMMITTED: &str = "read committed";

@@ -4,9 +4,9 @@ use fencepost_sim::fault::FaultKind;
 
 use super::{End, FaultKindInfo, Needs};
 use crate::definition::fault::keys::{duration, integer};
-use crate::definition::keys::Absent::{Default, Refused};
-use crate::definition::keys::{Key, number};
 use crate::syntax::bound::Bound;
+use crate::syntax::key::Absent::{Default, Refused};
+use crate::syntax::key::{Key, number};
 use crate::syntax::quantity::{DURATION_MAX, Kind, MS, Span};
 
 const HOUR: i64 = 3_600_000 * MS;

@@ -4,8 +4,8 @@ use fencepost_sim::fault::FaultKind;
 
 use super::{End, FaultKindInfo, Needs};
 use crate::definition::fault::keys::duration;
-use crate::definition::keys::Absent::Refused;
-use crate::definition::keys::{Key, number};
+use crate::syntax::key::Absent::Refused;
+use crate::syntax::key::{Key, number};
 
 const SLOWER: Key = number(duration("by", 0), Refused, "the latency added to each `fsync`", "\"2s\"");
 

@@ -4,8 +4,8 @@ use fencepost_sim::fault::{FaultKind, Shape};
 
 use super::{End, FaultKindInfo, Needs, PLACEHOLDER, word};
 use crate::definition::fault::keys::{count, duration};
-use crate::definition::keys::Absent::{Default, Refused};
-use crate::definition::keys::{Key, Names, Value, key, number};
+use crate::syntax::key::Absent::{Default, Refused};
+use crate::syntax::key::{Key, Names, Value, key, number};
 use crate::syntax::quantity::MS;
 
 pub const TO: Key = key(

@@ -3,7 +3,7 @@
 use fencepost_sim::fault::{FaultKind, PauseCause};
 
 use super::{End, FaultKindInfo, Needs, word};
-use crate::definition::keys::{Key, Names, Value};
+use crate::syntax::key::{Key, Names, Value};
 
 /// `cause` of a pause.
 pub const CAUSE: Key = word(

@@ -6,10 +6,10 @@ use toml::de::DeValue;
 use super::FaultParser;
 use crate::definition::fault::Number;
 use crate::definition::fault::keys::{self, EVENT_KEYS, POINT_KEYS};
-use crate::definition::keys::names;
 use crate::file::diagnostic::Problem;
 use crate::file::read::section::{Entry, Piece, Section};
 use crate::syntax::distinct::distinct;
+use crate::syntax::key::names;
 use crate::syntax::quantity::Span;
 
 /// The accepted forms of `at`, for error messages.

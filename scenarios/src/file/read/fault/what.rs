@@ -6,8 +6,8 @@ use fencepost_sim::fault::{FaultKind, Target};
 use super::FaultParser;
 use crate::definition::fault::Number;
 use crate::definition::fault::kinds::{CAUSES, FaultKindInfo, SHAPES};
-use crate::definition::keys::Key;
 use crate::file::diagnostic::Problem;
+use crate::syntax::key::Key;
 use crate::syntax::quantity::Span;
 
 impl FaultParser<'_, '_, '_> {

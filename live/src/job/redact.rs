@@ -2,7 +2,6 @@
 
 use fencepost_logs::secrets::Secrets;
 use fencepost_scenarios::definition::job::{Job, Preparation, Trigger};
-use fencepost_scenarios::verdict::audit::{Audit, Step};
 use fencepost_scenarios::verdict::contact::Contact;
 use fencepost_scenarios::verdict::fix::{Cycle, Fix};
 use fencepost_scenarios::verdict::job::{
@@ -218,17 +217,4 @@ fn mistake_texts(mistake: &mut Mistake) -> Vec<&mut String> {
         Mistake::DifferentLocks(first, second) => vec![first, second],
         Mistake::IgnoredRowCount | Mistake::NoLock | Mistake::NoIdempotencyKey => Vec::new(),
     }
-}
-
-/// Redacts the texts of a library's audit that can quote the client or its requests.
-pub(crate) fn library_audit(audit: &mut Audit, secrets: &mut Secrets) {
-    let Audit { library, results, trace, adapter_errors, notes, .. } = audit;
-    let (mut texts, mut steps) = (vec![library], Vec::from_iter(trace));
-    texts.extend(adapter_errors.iter_mut().map(|(message, _)| message).chain(notes));
-    for result in results {
-        texts.push(&mut result.explanation);
-        steps.extend(&mut result.evidence);
-    }
-    texts.extend(steps.into_iter().flat_map(|Step { action, result, .. }| [action, result]));
-    secrets.redact_all(texts);
 }

@@ -82,10 +82,10 @@ RULES = [
     ("models/src/*", MODELS),
     ("scenarios/src/* scenarios/data/* scenarios/files/* scenarios/matrix/*", SCENARIOS),
     ("logs/src/*", LOGS),
-    ("live/adapters/go/* live/adapters/java/*", LIVE | full("modules")),
+    ("audit/adapters/go/* audit/adapters/java/*", LIVE | full("modules")),
     # A diagnosis offers an audit if the library has an adapter.
     ("live/src/adapter.rs live/src/adapter/*", LIVE | subjects("incidents")),
-    ("live/src/* live/adapters/*", LIVE),
+    ("live/src/* audit/adapters/*", LIVE),
     output_of("audit job junit/audit junit/live terminal/audit", subjects("live") | REAL_SERVERS | full("libraries")),
     output_of("incident", subjects("incidents") | full("all_seeds live")),
     output_of("lesson terminal/lesson page/lessons", subjects("replay html") | steps("browser") | full("web")),

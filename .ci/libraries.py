@@ -24,7 +24,7 @@ ROOT = Path(__file__).resolve().parent.parent
 RESULTS = ROOT / ".ci/libraries.jsonl"
 # The severity of each check in the latest audit, so that the page can be rewritten without a binary.
 CHECKS = ROOT / ".ci/library-checks.json"
-KNOWN = tomllib.loads((ROOT / "reports/src/audit/known.toml").read_text())
+KNOWN = tomllib.loads((ROOT / "audit/src/library/report/known.toml").read_text())
 INCONCLUSIVE = 5
 Record = dict[str, Any]
 
@@ -215,7 +215,7 @@ def measure(fencepost: str, directory: Path, selection: list[str]) -> None:
 
 
 def main(arguments: list[str]) -> None:
-    advice = "update reports/src/audit/known.toml and docs/reproductions"
+    advice = "update audit/src/library/report/known.toml and docs/reproductions"
     if len(arguments) >= 3:
         measure(arguments[0], Path(arguments[1]), arguments[2:])
         advice = f"read the evidence in {arguments[1]}, then {advice}"

@@ -10,8 +10,8 @@ use std::ops::Range;
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue;
-use fencepost_scenarios::batch::hunt::{Budget, Finding, Hunt, Report, Request};
-use fencepost_scenarios::batch::shard::Shard;
+use fencepost_review::hunt::{Budget, Finding, Hunt, Report, Request};
+use fencepost_review::shard::Shard;
 use fencepost_scenarios::execution::runner::Options;
 use fencepost_scenarios::experiment::defaults;
 use fencepost_scenarios::{Row, Scenario};

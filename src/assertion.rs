@@ -1,19 +1,20 @@
 //! Assertions with which a user's `#[test]` checks a custom lock in one call, by a scenario or by a hunt.
 
 use anyhow::{bail, ensure};
+use fencepost_input::shell::Program;
 use fencepost_models::catalogue::{Catalogue, LOCKS};
 use fencepost_models::client::lock::LockInfo;
-use fencepost_reports::terminal;
-use fencepost_reports::terminal::summary::{Judgement, View, overview};
-use fencepost_scenarios::batch::hunt::{Hunt, Request};
-use fencepost_scenarios::batch::shard::Shard;
+use fencepost_reports::exit::Exit;
+use fencepost_review::hunt::report::text;
+use fencepost_review::hunt::{Hunt, Request};
+use fencepost_review::shard::Shard;
 use fencepost_scenarios::definition::expectation::Count;
 use fencepost_scenarios::definition::selection::{RowFilter, Selection};
 use fencepost_scenarios::execution::runner::{Options, run_scenario};
+use fencepost_scenarios::experiment;
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::syntax::shell::Program;
+use fencepost_scenarios::screen::summary::{Judgement, View, overview};
 use fencepost_scenarios::verdict::{Basis, Claim, judge};
-use fencepost_scenarios::{Exit, experiment};
 
 /// Asserts that a lock and a fence keep the ledger correct in every run of a scenario.
 ///
@@ -65,7 +66,7 @@ fn search(lock: LockInfo) -> anyhow::Result<String> {
     let hunt = Hunt::new(&experiment::defaults(), &Request::for_defects(lock.name))?;
     let mut report = hunt.start(hunt.default_budget(), Shard::WHOLE);
     hunt.run(&mut report, &Options::default(), &mut |_| {})?;
-    let summary = terminal::hunt::text(&report, None, &Program::cargo_run(), 80, false);
+    let summary = text::text(&report, None, &Program::cargo_run(), 80, false);
     ensure!(
         report.exit() == Exit::AsExpected,
         "the hunt for defects did not pass. To repeat it and save each finding:\n  \

@@ -35,7 +35,7 @@ use std::process::ExitCode;
 
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use fencepost_models::catalogue::Catalogue;
-use fencepost_scenarios::Exit;
+use fencepost_reports::exit::Exit;
 use fencepost_scenarios::execution::runner::RunError;
 use fencepost_sim::EngineKind;
 

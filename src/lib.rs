@@ -197,8 +197,8 @@ pub mod scenarios {
     /// # Ok::<(), hunt::HuntError>(())
     /// ```
     pub mod hunt {
-        pub use fencepost_scenarios::batch::hunt::{Budget, Hunt, HuntError, Report, Request};
-        pub use fencepost_scenarios::batch::shard::Shard;
+        pub use fencepost_review::hunt::{Budget, Hunt, HuntError, Report, Request};
+        pub use fencepost_review::shard::Shard;
         pub use fencepost_scenarios::experiment::defaults;
     }
 }

@@ -78,7 +78,7 @@ fn streaming(criterion: &mut Criterion) {
             .iter(|| fencepost_linear::judge::judge(|| Reader::new(&text[..]), &Default::default()).unwrap());
     });
     group.bench_function("whole check", |bencher| {
-        let sources = [fencepost_logs::Source::bytes("history", &text)];
+        let sources = [fencepost_input::source::Source::bytes("history", &text)];
         bencher.iter(|| fencepost_logs::check(&sources, &Default::default()).unwrap());
     });
     group.finish();
@@ -224,7 +224,7 @@ fn text_logs(criterion: &mut Criterion) {
         group.throughput(Throughput::Bytes(log.len() as u64));
         group.bench_function(name, |bencher| {
             bencher.iter(|| {
-                fencepost_logs::check(&[fencepost_logs::Source::bytes("log", &log)], &options).unwrap()
+                fencepost_logs::check(&[fencepost_input::source::Source::bytes("log", &log)], &options).unwrap()
             });
         });
     }

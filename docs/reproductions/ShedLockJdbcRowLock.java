@@ -1,7 +1,7 @@
 // ShedLock on JDBC: a client that stalls before COMMIT blocks others beyond its lease.
 // Exits with 0 only if that happens.
 // Usage: java -cp 'JARS/*' ShedLockJdbcRowLock.java POSTGRES_PORT
-// JARS holds the dependencies of live/adapters/java/shedlock/pom.xml.
+// JARS holds the dependencies of audit/adapters/java/shedlock/pom.xml.
 
 import java.time.Duration;
 import java.time.Instant;

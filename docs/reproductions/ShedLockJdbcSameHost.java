@@ -1,6 +1,6 @@
 // ShedLock on JDBC: an expired run releases the lock of the next run on its host. Exits with 0 only if that happens.
 // Usage: java -cp 'JARS/*' ShedLockJdbcSameHost.java POSTGRES_PORT
-// JARS holds the dependencies of live/adapters/java/shedlock/pom.xml.
+// JARS holds the dependencies of audit/adapters/java/shedlock/pom.xml.
 
 import java.time.Duration;
 import java.time.Instant;

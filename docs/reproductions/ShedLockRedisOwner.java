@@ -1,7 +1,7 @@
 // ShedLock on Redis: an expired holder overwrites and deletes the next holder's lock.
 // Exits with 0 only if that happens.
 // Usage: java -cp 'JARS/*' ShedLockRedisOwner.java REDIS_PORT
-// JARS holds the dependencies of live/adapters/java/shedlock/pom.xml.
+// JARS holds the dependencies of audit/adapters/java/shedlock/pom.xml.
 
 import io.lettuce.core.RedisClient;
 import java.time.Duration;

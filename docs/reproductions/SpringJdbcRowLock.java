@@ -1,7 +1,7 @@
 // Spring Integration on JDBC: a client that stalls before COMMIT blocks others beyond its lease.
 // Exits with 0 only if that happens.
 // Usage: java -cp 'JARS/*' SpringJdbcRowLock.java POSTGRES_PORT
-// JARS holds the dependencies of live/adapters/java/spring-integration/pom.xml.
+// JARS holds the dependencies of audit/adapters/java/spring-integration/pom.xml.
 
 import java.time.Duration;
 import java.util.UUID;

@@ -1,7 +1,7 @@
 // Spring Integration: a partitioned leader still leads after its successor has started.
 // Exits with 0 only if that happens.
 // Usage: java -cp 'JARS/*' SpringLeaderPartition.java REDIS_PORT
-// JARS holds the dependencies of live/adapters/java/spring-integration/pom.xml.
+// JARS holds the dependencies of audit/adapters/java/spring-integration/pom.xml.
 
 import java.net.InetAddress;
 import java.net.ServerSocket;

@@ -1,7 +1,7 @@
 // Spring Integration: after one lost lease, a leader initiator that is stopped and started never leads again.
 // Exits with 0 only if that happens.
 // Usage: java -cp 'JARS/*' SpringLeaderRestart.java REDIS_PORT
-// JARS holds the dependencies of live/adapters/java/spring-integration/pom.xml.
+// JARS holds the dependencies of audit/adapters/java/spring-integration/pom.xml.
 
 import java.time.Duration;
 import java.util.UUID;

@@ -1,7 +1,7 @@
 // Spring Integration: after a failed unlock(), RedisLockRegistry goes on renewing the lock.
 // Exits with 0 only if that happens.
 // Usage: java -cp 'JARS/*' SpringRedisRenewal.java REDIS_PORT
-// JARS holds the dependencies of live/adapters/java/spring-integration/pom.xml.
+// JARS holds the dependencies of audit/adapters/java/spring-integration/pom.xml.
 
 import java.time.Duration;
 import java.util.UUID;

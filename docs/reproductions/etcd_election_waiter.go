@@ -1,7 +1,7 @@
 // etcd's concurrency.Election: a candidate whose lease has expired is elected while another client leads.
 // Exits with 0 only if so.
 //
-// Usage: go run -mod=mod PATH/etcd_election_waiter.go, in a copy of live/adapters/go/etcd and with etcd on the PATH.
+// Usage: go run -mod=mod PATH/etcd_election_waiter.go, in a copy of audit/adapters/go/etcd and with etcd on the PATH.
 // It starts its own server.
 package main
 

@@ -1,9 +1,10 @@
 //! What a verdict rests on: the choices made, the records used, and the gaps that may hide a violation.
 
+use fencepost_input::pattern::pattern;
+use fencepost_input::secrets::Secrets;
+
 use crate::history::forced::ForcedUnlock;
 use crate::options::Gap;
-use crate::pattern::pattern;
-use crate::secrets::Secrets;
 use crate::skipped::{Kinds, Skipped};
 
 /// The reason for which a request for a lock is ignored.

@@ -33,13 +33,13 @@ pub(crate) mod writes;
 
 use std::collections::VecDeque;
 
+use fencepost_input::source::Source;
 use fencepost_linear::event::{Event, F, Kind, Value};
 
 use crate::assumptions::{Assumptions, BlindSpot, Reach};
 use crate::error::{Error, Result};
 use crate::history::{amend, forced, jepsen, order, pairing};
 use crate::options::{Options, Order, Unit};
-use crate::read::source::Source;
 use crate::read::{CONTINUE, Context, scan};
 use alternatives::Alternative;
 use report::{Report, Status};

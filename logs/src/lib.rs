@@ -25,10 +25,9 @@ mod history;
 mod labels;
 mod names;
 mod options;
-pub mod pattern;
 pub mod pauses;
 mod read;
-pub mod secrets;
+pub mod report;
 pub mod skipped;
 
 pub use assumptions::{Assumption, Records};
@@ -39,4 +38,3 @@ pub use check::{check, events};
 pub use error::Error;
 pub use labels::Labels;
 pub use options::{DecimalMark, Field, Gap, LockNames, Options, Order, TimeSource, Unit};
-pub use read::source::Source;

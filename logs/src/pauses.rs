@@ -22,16 +22,15 @@ mod unread;
 
 use std::io::BufRead;
 
+use fencepost_input::source::Source;
+
 use crate::error::{Error, Result};
 use crate::options::Unit;
-use crate::read::source::Source;
 use java8::Java8;
 use jvm::Jvm;
 use list::List;
 use log::Log;
 use openj9::OpenJ9;
-
-use crate::pattern::pattern;
 
 /// A pause longer than a day is a timestamp, or has the wrong unit.
 const LONGEST_NS: i64 = 86_400_000_000_000;

@@ -31,7 +31,6 @@ mod meaning;
 mod mention;
 mod phrase;
 mod plain;
-pub(crate) mod source;
 pub(crate) mod stamp;
 mod survey;
 mod table;
@@ -43,6 +42,7 @@ pub(crate) mod zones;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use fencepost_input::source::Source;
 use fencepost_linear::event::Event;
 use rustc_hash::FxHashMap;
 
@@ -54,7 +54,6 @@ use columns::Columns;
 use format::Format;
 use mapping::{Fate, Mapper};
 use mention::Mention;
-use source::Source;
 use stamp::Scale;
 use survey::Survey;
 pub(crate) use table::HEADER_ROWS;

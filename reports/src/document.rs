@@ -4,22 +4,21 @@
 pub mod step;
 mod test_suite;
 
+use crate::signal::{Label, Signal};
+use crate::wording::instant;
 use step::Step;
 
-use crate::signal::{Label, Signal};
-use crate::story::wording::instant;
-
-pub(crate) use test_suite::{Problem, TestStatus, TestSuite};
+pub use test_suite::{Problem, TestStatus, TestSuite};
 
 /// A label and its sentences. One without a sentence is left out.
-pub(crate) type Term = (&'static str, Vec<String>);
+pub type Term = (&'static str, Vec<String>);
 
 /// The columns of [`Block::Steps`].
 pub(crate) const STEP_HEADER: [&str; 4] = ["time", "actor", "action", "result"];
 
 /// One part of a document.
 #[derive(Clone, Debug)]
-pub(crate) enum Block {
+pub enum Block {
     /// The title of a document.
     Title(String),
     Section(Section),
@@ -80,80 +79,80 @@ pub(crate) enum Block {
 
 /// A heading and the blocks beneath it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Section {
+pub struct Section {
     /// The anchor that links refer to, if any.
-    pub(crate) id: Option<String>,
+    pub id: Option<String>,
     /// The position among its siblings, from 1, if they are numbered.
-    pub(crate) number: Option<usize>,
+    pub number: Option<usize>,
     /// The heading. If it is empty, the blocks count as part of the enclosing section.
-    pub(crate) title: String,
+    pub title: String,
     /// The result that a page shows beside the heading.
-    pub(crate) badge: Option<Label>,
-    pub(crate) blocks: Vec<Block>,
+    pub badge: Option<Label>,
+    pub blocks: Vec<Block>,
 }
 
 impl Section {
-    pub(crate) fn new(title: impl Into<String>, blocks: Vec<Block>) -> Section {
+    pub fn new(title: impl Into<String>, blocks: Vec<Block>) -> Section {
         Section { title: title.into(), blocks, ..Section::default() }
     }
 
     /// Returns the last section of a page, which a printout shows expanded.
-    pub(crate) fn appendix(blocks: Vec<Block>) -> Block {
+    pub fn appendix(blocks: Vec<Block>) -> Block {
         Block::Section(Section { id: Some("details".to_owned()), ..Section::new("Details", blocks) })
     }
 
     /// Returns the number as it precedes the title, or nothing.
-    pub(crate) fn marker(&self) -> String {
+    pub fn marker(&self) -> String {
         self.number.map(|number| format!("{number}. ")).unwrap_or_default()
     }
 }
 
 /// A table whose first column names its rows.
 #[derive(Clone, Debug)]
-pub(crate) struct Table {
+pub struct Table {
     /// The name by which a screen reader announces it.
     pub(crate) label: String,
     pub(crate) header: Vec<String>,
-    pub(crate) rows: Vec<Row>,
+    pub rows: Vec<Row>,
     /// Whether a page tints each cell by its signal.
     pub(crate) is_heat_map: bool,
 }
 
 /// A name in a [`Block::Catalogue`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct CatalogueEntry {
-    pub(crate) name: String,
+pub struct CatalogueEntry {
+    pub name: String,
     /// Its description, each part of which starts a line.
-    pub(crate) paragraphs: Vec<String>,
+    pub paragraphs: Vec<String>,
 }
 
 /// A table of numbers whose columns form groups, and which gives up spacing to fit a terminal.
 #[derive(Clone, Debug)]
-pub(crate) struct Grid {
-    pub(crate) title: String,
-    pub(crate) names: Column,
+pub struct Grid {
+    pub title: String,
+    pub names: Column,
     /// The numbers, with the title of each group.
-    pub(crate) groups: Vec<(&'static str, Vec<Column>)>,
+    pub groups: Vec<(&'static str, Vec<Column>)>,
     /// The last column, whose words may wrap.
-    pub(crate) remarks: Column,
+    pub remarks: Column,
 }
 
 /// A title, and one cell for each row of a [`Grid`].
 #[derive(Clone, Debug)]
-pub(crate) struct Column {
+pub struct Column {
     pub(crate) title: &'static str,
-    pub(crate) cells: Vec<Label>,
+    pub cells: Vec<Label>,
 }
 
 impl Column {
-    pub(crate) fn new(title: &'static str, cells: impl IntoIterator<Item: Into<Label>>) -> Column {
+    pub fn new(title: &'static str, cells: impl IntoIterator<Item: Into<Label>>) -> Column {
         Column { title, cells: cells.into_iter().map(Into::into).collect() }
     }
 }
 
 impl Grid {
     /// Returns the columns of numbers.
-    pub(crate) fn columns(&self) -> impl Iterator<Item = &Column> {
+    pub fn columns(&self) -> impl Iterator<Item = &Column> {
         self.groups.iter().flat_map(|(_, columns)| columns)
     }
 
@@ -175,14 +174,14 @@ impl Grid {
 
 /// One row of a [`Table`].
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Row {
-    pub(crate) cells: Vec<Label>,
+pub struct Row {
+    pub cells: Vec<Label>,
     /// The [`Section::id`] to which the first cell links.
-    pub(crate) link: Option<String>,
+    pub link: Option<String>,
     /// Whether the row stands out.
-    pub(crate) is_marked: bool,
+    pub is_marked: bool,
     /// The heading of the group of rows that starts with this one.
-    pub(crate) heading: Option<String>,
+    pub heading: Option<String>,
 }
 
 impl<T: Into<Label>> FromIterator<T> for Row {
@@ -193,62 +192,62 @@ impl<T: Into<Label>> FromIterator<T> for Row {
 
 /// The result of one check.
 #[derive(Clone, Debug)]
-pub(crate) struct CheckRow {
-    pub(crate) result: Label,
-    pub(crate) name: &'static str,
-    pub(crate) text: String,
+pub struct CheckRow {
+    pub result: Label,
+    pub name: &'static str,
+    pub text: String,
     /// Whether the text is too long for a column of a terminal.
-    pub(crate) is_long: bool,
+    pub is_long: bool,
     /// Whether the document has a section with `name` as its ID.
-    pub(crate) has_section: bool,
+    pub has_section: bool,
 }
 
 impl Block {
-    pub(crate) fn section(title: impl Into<String>, blocks: Vec<Block>) -> Block {
+    pub fn section(title: impl Into<String>, blocks: Vec<Block>) -> Block {
         Block::Section(Section::new(title, blocks))
     }
 
-    pub(crate) fn text(text: impl Into<String>) -> Block {
+    pub fn text(text: impl Into<String>) -> Block {
         Block::led(String::new(), text)
     }
 
     /// Returns a paragraph that opens with an emphasised `lead`.
-    pub(crate) fn led(lead: impl Into<Label>, text: impl Into<String>) -> Block {
+    pub fn led(lead: impl Into<Label>, text: impl Into<String>) -> Block {
         Block::Paragraph { lead: lead.into(), text: text.into() }
     }
 
-    pub(crate) fn line(text: impl Into<Label>) -> Block {
+    pub fn line(text: impl Into<Label>) -> Block {
         Block::outline(text, [])
     }
 
-    pub(crate) fn lines(texts: impl IntoIterator<Item = impl Into<Label>>) -> Vec<Block> {
+    pub fn lines(texts: impl IntoIterator<Item = impl Into<Label>>) -> Vec<Block> {
         texts.into_iter().map(Block::line).collect()
     }
 
     /// Returns a line with these blocks nested beneath it.
-    pub(crate) fn outline(text: impl Into<Label>, blocks: impl IntoIterator<Item = Block>) -> Block {
+    pub fn outline(text: impl Into<Label>, blocks: impl IntoIterator<Item = Block>) -> Block {
         Block::Line(vec![text.into()], blocks.into_iter().collect())
     }
 
     /// Returns a line that opens with a result, such as `ok`.
-    pub(crate) fn result(word: &str, signal: Signal, text: String, blocks: Vec<Block>) -> Block {
+    pub fn result(word: &str, signal: Signal, text: String, blocks: Vec<Block>) -> Block {
         Block::Line(vec![Label::new(word, signal), text.into()], blocks)
     }
 
     /// Returns a problem, with the command that replays it.
-    pub(crate) fn problem(text: impl Into<Label>, replay: Option<String>) -> Block {
+    pub fn problem(text: impl Into<Label>, replay: Option<String>) -> Block {
         Block::outline(text, replay.map(|command| Block::code("sh", command)))
     }
 
     /// Returns a list with one paragraph for each item.
-    pub(crate) fn bullets(items: impl IntoIterator<Item = String>) -> Block {
+    pub fn bullets(items: impl IntoIterator<Item = String>) -> Block {
         Block::List {
             is_numbered: false,
             items: items.into_iter().map(|text| vec![Block::text(text)]).collect(),
         }
     }
 
-    pub(crate) fn table(
+    pub fn table(
         label: impl Into<String>,
         header: &[impl AsRef<str>],
         rows: impl IntoIterator<Item = Row>,
@@ -263,7 +262,7 @@ impl Block {
     }
 
     /// Makes a table a heat map.
-    pub(crate) fn tinted(self) -> Block {
+    pub fn tinted(self) -> Block {
         let Block::Table(table) = self else { return self };
         Block::Table(Table { is_heat_map: true, ..table })
     }
@@ -287,16 +286,16 @@ impl Block {
         Block::table(title, &[title.as_str(), "Description"], entries.iter().map(row))
     }
 
-    pub(crate) fn code(language: &'static str, text: impl Into<String>) -> Block {
+    pub fn code(language: &'static str, text: impl Into<String>) -> Block {
         Block::Code { language, text: text.into() }
     }
 
-    pub(crate) fn details(summary: impl Into<String>, about: impl Into<String>, blocks: Vec<Block>) -> Block {
+    pub fn details(summary: impl Into<String>, about: impl Into<String>, blocks: Vec<Block>) -> Block {
         Block::Details { summary: summary.into(), about: about.into(), blocks }
     }
 
     /// Returns the scenario file that the commands beside it need.
-    pub(crate) fn scenario_file(path: &str, text: &str) -> Block {
+    pub fn scenario_file(path: &str, text: &str) -> Block {
         Block::details("Scenario file for these commands", path, vec![Block::code("toml", text)])
     }
 }

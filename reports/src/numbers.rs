@@ -1,10 +1,10 @@
 //! Formats counts, rates with their confidence intervals, and durations, and wraps text without separating a number
 //! from its unit.
 
-use fencepost_scenarios::syntax::quantity::Kind;
-use fencepost_scenarios::{Interval, Span};
+use fencepost_input::quantity::{Kind, Span};
 
-use crate::story::wording::unbroken;
+use crate::interval::Interval;
+use crate::wording::unbroken;
 
 /// Formats a number with thousands separators: `9,600`.
 pub fn grouped(number: u64) -> String {
@@ -107,7 +107,7 @@ pub fn wrapped(text: &str, width: usize, first: &str, rest: &str) -> String {
 }
 
 /// Joins text into one line, with a no-break space between each number and its unit.
-pub(crate) fn with_units(text: &str) -> String {
+pub fn with_units(text: &str) -> String {
     let mut line = String::new();
     let mut after_number = false;
     for word in text.split_ascii_whitespace() {
@@ -123,7 +123,7 @@ pub(crate) fn with_units(text: &str) -> String {
 }
 
 /// Formats a configured duration exactly.
-pub(crate) fn exact(ns: i64) -> String {
+pub fn exact(ns: i64) -> String {
     unbroken(&Span::exactly(ns).in_prose(Kind::Duration))
 }
 

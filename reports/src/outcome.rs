@@ -3,7 +3,7 @@
 use crate::signal::{Label, Signal};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CheckOutcome {
+pub enum CheckOutcome {
     Passed,
     /// A failure that affects the exit status.
     Defect,
@@ -16,12 +16,12 @@ pub(crate) enum CheckOutcome {
 }
 
 impl CheckOutcome {
-    pub(crate) fn is_finding(self) -> bool {
+    pub fn is_finding(self) -> bool {
         matches!(self, CheckOutcome::Defect | CheckOutcome::Allowed | CheckOutcome::Caution)
     }
 
     /// Returns the value of `status` in JSON.
-    pub(crate) fn status_name(self) -> &'static str {
+    pub fn status_name(self) -> &'static str {
         match self {
             CheckOutcome::Passed => "passed",
             CheckOutcome::Defect | CheckOutcome::Allowed | CheckOutcome::Caution => "failed",
@@ -30,7 +30,7 @@ impl CheckOutcome {
         }
     }
 
-    pub(crate) fn label(self) -> Label {
+    pub fn label(self) -> Label {
         match self {
             CheckOutcome::Passed => Label::new("passed", Signal::Pass),
             CheckOutcome::Defect => Label::new("FAILED", Signal::Fail),

@@ -24,17 +24,17 @@ mod sentences;
 mod tests;
 
 use fencepost_checker::history::FenceMode;
-use fencepost_scenarios::definition::storage::Storage;
 
 use crate::document::Block;
+use crate::storage::Storage;
 
 /// Instructions for one fix, for an account from which debits are taken. All prose is plain text without markup.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Recipe {
+pub struct Recipe {
     /// A heading that names the mechanism and the storage.
-    pub(crate) title: String,
+    pub title: String,
     /// The fix in one imperative sentence.
-    pub(crate) change: &'static str,
+    pub change: &'static str,
     /// The steps, in order.
     pub(crate) steps: Vec<Step>,
     /// A sentence that says what the code is tested on.
@@ -59,7 +59,7 @@ pub(crate) struct Code {
 
 impl Recipe {
     /// Returns the recipe for a row lock, or an advisory lock, that ends with the transaction that writes the data.
-    pub(crate) fn lock(storage: Storage, is_row_lock: bool) -> Option<Recipe> {
+    pub fn lock(storage: Storage, is_row_lock: bool) -> Option<Recipe> {
         match (storage, is_row_lock) {
             (Storage::Postgres, true) => Some(postgres::row_lock()),
             (Storage::Postgres, false) => Some(postgres::transaction_lock()),
@@ -69,7 +69,7 @@ impl Recipe {
     }
 
     /// Returns the recipe for `fence`, or `None` if it is not among [`Storage::fences`].
-    pub(crate) fn fence(storage: Storage, fence: FenceMode) -> Option<Recipe> {
+    pub fn fence(storage: Storage, fence: FenceMode) -> Option<Recipe> {
         Some(match (storage, fence) {
             (Storage::Postgres, FenceMode::Cas) => postgres::version(),
             (Storage::Postgres, FenceMode::ReadWrite) => postgres::token(),
@@ -91,7 +91,7 @@ impl Recipe {
     }
 
     /// Returns the recipe that replaces a session's lock in a database.
-    pub(crate) fn transaction(storage: Storage) -> Option<Recipe> {
+    pub fn transaction(storage: Storage) -> Option<Recipe> {
         match storage {
             Storage::Postgres => Some(postgres::transaction_lock()),
             Storage::Mysql => Some(mysql::row_lock()),
@@ -100,7 +100,7 @@ impl Recipe {
     }
 
     /// Returns the recipe without its title.
-    pub(crate) fn document(&self) -> Vec<Block> {
+    pub fn document(&self) -> Vec<Block> {
         let item = |step: &Step| {
             let code = step.code.map(|code| Block::code(code.language, code.text));
             [Block::text(&step.text)].into_iter().chain(code).collect()

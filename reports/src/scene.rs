@@ -3,8 +3,7 @@
 //! A [`Scene`] has one [`Lane`] for each node that is worth showing, with every interval clipped to the window. It is
 //! independent of the format in which it is drawn.
 
-pub(crate) mod details;
-pub(crate) mod recorded;
+pub mod lanes;
 
 use fencepost_checker::chronicle::Chronicle;
 use fencepost_checker::history::{Entry, Event, Header, Nemesis, NodeId, RefuseReason, Value};
@@ -12,49 +11,49 @@ use fencepost_checker::{Analysis, Finding};
 
 /// The timeline of part of a run.
 #[derive(Clone, Debug)]
-pub(crate) struct Scene {
-    pub(crate) from_ns: u64,
-    pub(crate) to_ns: u64,
-    pub(crate) lanes: Vec<Lane>,
+pub struct Scene {
+    pub from_ns: u64,
+    pub to_ns: u64,
+    pub lanes: Vec<Lane>,
     /// The intervals with more than one holder.
-    pub(crate) overlaps: Vec<Span>,
+    pub overlaps: Vec<Span>,
     /// An outage to point out. It can extend beyond the window.
-    pub(crate) outage: Option<Span>,
+    pub outage: Option<Span>,
     /// Whether the history can show who owned the lock.
-    pub(crate) has_owners: bool,
+    pub has_owners: bool,
 }
 
 /// A time interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Span {
-    pub(crate) from_ns: u64,
-    pub(crate) to_ns: u64,
+pub struct Span {
+    pub from_ns: u64,
+    pub to_ns: u64,
 }
 
 /// The timeline of one node.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Lane {
-    pub(crate) name: String,
-    pub(crate) kind: Kind,
+pub struct Lane {
+    pub name: String,
+    pub kind: Kind,
     /// The intervals in which it believed that it held the lock.
-    pub(crate) believed: Vec<Span>,
+    pub believed: Vec<Span>,
     /// The intervals in which it owned the lock according to the service, each with its token.
-    pub(crate) owned: Vec<(Span, Option<u64>)>,
+    pub owned: Vec<(Span, Option<u64>)>,
     /// The intervals in which it was paused, down or partitioned.
-    pub(crate) impairments: Vec<(Span, Impairment)>,
+    pub impairments: Vec<(Span, Impairment)>,
     /// The time and size of each clock step, in nanoseconds.
-    pub(crate) steps: Vec<(u64, i64)>,
+    pub steps: Vec<(u64, i64)>,
     /// The writes that it received, if it is a resource.
-    pub(crate) writes: Vec<Write>,
+    pub writes: Vec<Write>,
     /// The time and client of each read that it served, after [`Scene::add_reads`].
-    pub(crate) reads: Vec<(u64, String)>,
+    pub reads: Vec<(u64, String)>,
     /// The intervals in which it led, with its role, in an interactive timeline.
-    pub(crate) led: Vec<(Span, &'static str)>,
+    pub led: Vec<(Span, &'static str)>,
 }
 
 /// The kinds of lane, from top to bottom.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Kind {
+pub enum Kind {
     Client,
     #[default]
     Server,
@@ -63,7 +62,7 @@ pub(crate) enum Kind {
 
 /// The way in which a fault disables a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Impairment {
+pub enum Impairment {
     Paused,
     Down,
     Partitioned,
@@ -71,22 +70,22 @@ pub(crate) enum Impairment {
 
 /// A write that reached the resource, or any rejected request.
 #[derive(Clone, Debug)]
-pub(crate) struct Write {
-    pub(crate) sent_ns: u64,
+pub struct Write {
+    pub sent_ns: u64,
     /// The time at which the resource handled it.
-    pub(crate) at_ns: u64,
+    pub at_ns: u64,
     /// The name of the sender's lane.
-    pub(crate) by: String,
-    pub(crate) token: Option<u64>,
-    pub(crate) refused: Option<RefuseReason>,
+    pub by: String,
+    pub token: Option<u64>,
+    pub refused: Option<RefuseReason>,
     /// Whether it overwrote or duplicated a debit.
-    pub(crate) does_harm: bool,
+    pub does_harm: bool,
 }
 
 impl Scene {
     /// Builds the timeline around `finding`, or of the whole run if it is `None`. `step_times` holds the
     /// times of the story's steps.
-    pub(crate) fn of(
+    pub fn of(
         header: &Header,
         entries: &[Entry],
         analysis: &Analysis,
@@ -99,7 +98,7 @@ impl Scene {
     }
 
     /// Builds the timeline from `from_ns` to `to_ns`.
-    pub(crate) fn within(
+    pub fn within(
         header: &Header,
         entries: &[Entry],
         analysis: &Analysis,
@@ -150,7 +149,7 @@ impl Scene {
 }
 
 impl Lane {
-    fn new(name: &str) -> Lane {
+    pub fn new(name: &str) -> Lane {
         Lane { name: name.to_owned(), ..Lane::default() }
     }
 }
@@ -185,7 +184,7 @@ fn window(
 
 /// Pads a window, even past the end of the run, so that events at its edges stay visible. Each side gains a twelfth of
 /// its length, and at least 1 ms.
-pub(crate) fn with_margin(from_ns: u64, to_ns: u64) -> (u64, u64) {
+pub fn with_margin(from_ns: u64, to_ns: u64) -> (u64, u64) {
     let margin_ns = ((to_ns - from_ns) / 12).max(1_000_000);
     (from_ns.saturating_sub(margin_ns), to_ns + margin_ns)
 }

@@ -4,7 +4,7 @@
 
 /// The kind of a result, from worst to best.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Signal {
+pub enum Signal {
     /// The data is wrong, or the checked property is violated.
     Fail,
     /// The lock admitted two holders or stalled.
@@ -18,7 +18,7 @@ pub(crate) enum Signal {
 
 impl Signal {
     /// Returns the CSS class.
-    pub(crate) fn class(self) -> &'static str {
+    pub fn class(self) -> &'static str {
         match self {
             Signal::Fail => "fail",
             Signal::Warn => "warn",
@@ -40,13 +40,13 @@ impl Signal {
 
 /// A text, and the signal that colours it. Text without a signal stays plain.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Label {
-    pub(crate) text: String,
-    pub(crate) signal: Option<Signal>,
+pub struct Label {
+    pub text: String,
+    pub signal: Option<Signal>,
 }
 
 impl Label {
-    pub(crate) fn new(text: impl Into<String>, signal: impl Into<Option<Signal>>) -> Label {
+    pub fn new(text: impl Into<String>, signal: impl Into<Option<Signal>>) -> Label {
         Label { text: text.into(), signal: signal.into() }
     }
 }

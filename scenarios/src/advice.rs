@@ -18,8 +18,6 @@
 //! - [`incident`] proposes the changes for a cause that has reproduced an incident.
 
 pub(crate) mod attribution;
-mod design;
-pub mod incident;
-pub(crate) mod remedy;
-pub(crate) mod safeguards;
+pub mod remedy;
+pub mod safeguards;
 mod trial;

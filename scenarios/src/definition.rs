@@ -1,28 +1,25 @@
 //! The definition of a scenario: rows, parameters, faults and expectations, and the run that a seed draws from
 //! them.
 
-pub mod address;
 mod assign;
 pub mod client;
-pub mod design;
 mod draw;
 pub mod expectation;
 pub(crate) mod explanation;
 pub mod fault;
+pub mod fence_names;
 pub mod focus;
-pub mod incident;
-pub mod job;
 pub mod keys;
+pub mod lock_names;
 pub mod measurement;
 pub(crate) mod neighbourhood;
 pub mod parameters;
 pub(crate) mod reproduction;
-pub(crate) mod scale;
-pub(crate) mod scenario;
+pub mod scale;
+pub mod scenario;
 pub mod selection;
-pub mod server;
 pub(crate) mod setup;
-pub mod storage;
 pub(crate) mod subject;
 pub(crate) mod template;
+pub mod unknown_lock;
 pub(crate) mod unused;

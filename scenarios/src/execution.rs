@@ -6,15 +6,13 @@
 
 pub(crate) mod accepted;
 mod events;
-pub(crate) mod exit;
 mod fired;
-pub(crate) mod interval;
-pub(crate) mod liveness;
+pub mod liveness;
 pub(crate) mod nodes;
 pub mod obstacle;
-pub(crate) mod panic;
+pub mod panic;
 mod recorded;
 pub mod rerun;
-pub(crate) mod row;
+pub mod row;
 pub mod runner;
 pub mod second;

@@ -18,33 +18,33 @@
 //!   [`expectations`] those that its file's expectations need.
 
 pub mod builder;
-pub(crate) mod ends;
+pub(crate) mod comparison;
+pub mod ends;
 pub mod expectations;
-pub(crate) mod fitting;
-pub(crate) mod messages;
+pub mod fitting;
+pub mod messages;
 pub(crate) mod neighbours;
-pub(crate) mod probe;
+pub mod probe;
 pub mod recurrence;
-pub(crate) mod server_loss;
-pub(crate) mod stage;
+pub mod server_loss;
 pub mod undersized;
 
+use fencepost_input::quantity::Span;
 use fencepost_models::catalogue::behaviour::has_lease;
 
-use crate::definition::design::{Design, Test};
 use crate::definition::scenario::Scenario;
+use crate::design::{Design, Test};
 use crate::execution::runner::RunError;
 use crate::file::builtin;
 use crate::file::overrides::SetError;
-use crate::syntax::quantity::Span;
 use builder::Builder;
 
 /// The runs of an ordinary test.
-pub(crate) const SEEDS: u64 = 20;
+pub const SEEDS: u64 = 20;
 
 /// A scenario that has been fitted to a design, and the test that it stands for.
 #[derive(Clone, Debug)]
-pub(crate) struct Experiment {
+pub struct Experiment {
     pub test: Test,
     pub scenario: Scenario,
     /// Whether a restart stands in for a failover, because the lock has no replica.
@@ -83,7 +83,7 @@ fn built_in(test: Test) -> Scenario {
 impl Design {
     /// Returns a test's built-in scenario, with the design's settings, lease and server configuration in
     /// place of its own.
-    pub(crate) fn configure(&self, test: Test) -> Result<Experiment> {
+    pub fn configure(&self, test: Test) -> Result<Experiment> {
         let (lock, mut scenario) = (self.row.lock, built_in(test));
         self.run_settings().iter().try_for_each(|flag| scenario.set(flag))?;
         let lease = has_lease(lock).then_some("lease");
@@ -102,7 +102,7 @@ impl Design {
     }
 
     /// Builds a scenario that is saved as `name`, and applies the design's settings to it.
-    pub(crate) fn build(&self, name: &str, builder: &Builder) -> Result<Scenario> {
+    pub fn build(&self, name: &str, builder: &Builder) -> Result<Scenario> {
         let mut scenario = builder.build(name, &format!("{name}.toml")).map_err(ExperimentError::Invalid)?;
         self.run_settings().iter().try_for_each(|flag| scenario.set(flag))?;
         Ok(scenario)

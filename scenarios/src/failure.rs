@@ -17,21 +17,26 @@
 //! A diagnosis tries the entries of [`Failure::causes_of`]. The other commands find a failure in a run, and call it by a
 //! name of their own, which their JSON must keep. `views` leads from such a name to the entry.
 
+pub mod checks;
 mod entries;
+pub mod incident;
 pub mod question;
 mod reports;
+pub mod reproduction;
+pub mod sighting;
+pub mod stage;
 mod trace;
 pub mod views;
 pub mod wording;
 
 use std::fmt;
 
-use crate::definition::incident::{Symptom, SymptomKind};
-use crate::experiment::stage::{Form, Stage};
-use crate::verdict::incident::Timing;
-pub(crate) use entries::held::deployment_during_job;
+pub use entries::held::deployment_during_job;
 use entries::{AS_GIVEN, calls, expiry, held, ownership, schedule, server, unobtained};
+use incident::{Symptom, SymptomKind};
 use question::Answer;
+use sighting::Timing;
+use stage::{Form, Stage};
 use trace::Trace;
 use wording::{Context, Wording};
 
@@ -147,14 +152,14 @@ pub struct Failure {
     /// The answers that it cannot give, besides those that its traces exclude.
     pub excluded_by: &'static [Answer],
     /// Returns `false` if the lock or its library leaves no room for it.
-    pub(crate) applies: fn(&Stage) -> bool,
+    pub applies: fn(&Stage) -> bool,
     /// Returns the ways in which to simulate it. `None` if the simulator cannot.
     staging: Option<Staging>,
     /// The way in which it depends on the lease.
-    pub(crate) timing: Timing,
+    pub timing: Timing,
     /// Whether its simulation makes up a setting or a load to provoke it. Undoing those would end the symptom, but is
     /// no fix that the team can apply.
-    pub(crate) has_stand_in: bool,
+    pub has_stand_in: bool,
     /// The place of `fix` in the advice on a run that has reproduced an incident.
     pub removal: Removal,
 }
@@ -209,7 +214,7 @@ impl Failure {
     }
 
     /// Returns the ways in which the simulator can bring this failure about for a design.
-    pub(crate) fn forms(&self, stage: &Stage) -> Vec<Form> {
+    pub fn forms(&self, stage: &Stage) -> Vec<Form> {
         let forms = self.staging.map(|staging| staging(stage)).unwrap_or_default();
         forms.into_iter().flatten().filter(Form::can_run).collect()
     }

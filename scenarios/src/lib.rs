@@ -58,14 +58,18 @@
 // The layers, from the bottom: syntax, definition, file, execution, verdict, advice, experiment, failure,
 // output, batch. The public paths are flat.
 pub mod advice;
-pub mod batch;
 pub mod definition;
+pub mod design;
 pub mod execution;
 pub mod experiment;
 pub mod failure;
 pub mod file;
+pub mod lesson;
 pub mod output;
-pub mod syntax;
+pub mod page;
+pub mod screen;
+pub mod story;
+pub mod sweep;
 pub mod verdict;
 
 pub use definition::expectation::{Check, Expectation};
@@ -74,14 +78,10 @@ pub use definition::fault::Number;
 pub use definition::fault::strike::Strikes;
 pub use definition::parameters::Parameters;
 pub use definition::scenario::{FORMAT, Row, SEEDS_DEFAULT, SEEDS_MAX, Scenario, Seeds, applies, fence_name};
-pub use execution::exit::Exit;
-pub use execution::interval::Interval;
 pub use execution::row::{
     Example, LinearizabilityCounts, LinearizabilityTally, Liveness, Reading, Recovery, RowResult, SeedResult,
-    Share, Tally, Verdict,
+    Share, Tally,
 };
 pub use execution::runner::Results;
-pub use file::diagnostic::{Problem, ScenarioError};
 pub use file::narrow::NarrowError;
 pub use file::overrides::SetError;
-pub use syntax::quantity::Span;

@@ -1,7 +1,6 @@
 //! Machine-readable results: JSON, saved runs and commands that reproduce a run.
 
-pub(crate) mod build;
+pub mod build;
 pub mod command_line;
 pub mod json;
 pub mod saved;
-pub mod whole_file;

@@ -10,14 +10,14 @@ use std::time::Duration;
 
 use anyhow::{anyhow, ensure};
 use clap::{Args, value_parser};
-use fencepost_live::{Auditor, Error};
-use fencepost_reports::audit::{DesignFile, json, markdown};
+use fencepost_audit::library::report::{DesignFile, json, junit, markdown, page, text};
+use fencepost_audit::library::result::Audit;
+use fencepost_audit::{Auditor, Error};
+use fencepost_input::nearest::did_you_mean;
+use fencepost_reports::exit::Exit;
 use fencepost_reports::numbers::wrapped;
-use fencepost_reports::{junit, page, terminal};
-use fencepost_scenarios::Exit;
-use fencepost_scenarios::syntax::nearest::did_you_mean;
-use fencepost_scenarios::verdict::audit::{Audit, Check};
-use fencepost_scenarios::verdict::status::Status;
+use fencepost_reports::status::Status;
+use fencepost_scenarios::failure::checks::Check;
 
 use super::interrupt::{self, INTERRUPTED};
 use super::output::{Flag, NO_INPUTS, Outputs};
@@ -122,9 +122,9 @@ fn measure(auditor: &Auditor, allowed: &[Check], screen: &Screen) -> Result<Audi
 /// Writes every output, even if another one fails.
 fn publish(audit: &Audit, outputs: &Outputs, arguments: &Arguments, screen: &mut Screen) -> Exit {
     outputs.write(Flag::Json, screen, || json(audit));
-    outputs.try_write(Flag::Junit, screen, || junit::audit::junit(audit));
+    outputs.try_write(Flag::Junit, screen, || junit::junit(audit));
     outputs.write(Flag::Markdown, screen, || markdown(audit));
-    outputs.write(Flag::Report, screen, || page::audit::page(audit));
+    outputs.write(Flag::Report, screen, || page::page(audit));
     // A stale allowance would hide the return of a defect.
     for result in audit.results.iter().filter(|result| result.is_allowed && !audit.interrupted) {
         let problem = match result.status {
@@ -138,7 +138,7 @@ fn publish(audit: &Audit, outputs: &Outputs, arguments: &Arguments, screen: &mut
     if arguments.print_design {
         return print_design(audit, outputs, screen);
     }
-    let text = if arguments.verbose { terminal::audit::verbose } else { terminal::audit::text };
+    let text = if arguments.verbose { text::verbose } else { text::text };
     outputs.finish(audit.exit(), screen, |screen| text(audit, screen.width, screen.colour))
 }
 

@@ -7,27 +7,29 @@
 mod arguments;
 mod document;
 mod inputs;
+pub mod native;
 mod own;
 mod require;
 
 use std::path::{Path, PathBuf};
 
 use anyhow::bail;
+use fencepost_input::secrets::Secrets;
+use fencepost_input::source::Source;
 use fencepost_linear::event::Name;
 use fencepost_linear::formats::{write_edn, write_jsonl};
 use fencepost_logs::check::report::verdict;
 use fencepost_logs::check::separation::{SeparateFiles, partial_locks};
-use fencepost_logs::secrets::Secrets;
-use fencepost_logs::{Error, Options, Source, Status};
+use fencepost_logs::report::View;
+use fencepost_logs::report::recorded::{self, next_step};
+use fencepost_logs::{Error, Options, Status};
+use fencepost_reports::exit::Exit;
 use fencepost_reports::numbers::wrapped;
-use fencepost_reports::page::histories::{Part, page};
-use fencepost_reports::terminal::check::View;
-use fencepost_reports::terminal::check::recorded::{self, next_step};
-use fencepost_scenarios::Exit;
 use serde_json::{Value, json};
 
 use super::output::{Flag, Outputs};
 use super::screen::Screen;
+use crate::cli::report::page::{Part, page};
 pub(super) use arguments::Arguments;
 
 /// With more histories than this, only their verdicts are printed.

@@ -1,7 +1,8 @@
 //! Selects the run that `replay` narrates if the user names neither a seed nor a row: one that shows a failure.
 
+use fencepost_reports::verdict::Verdict;
 use fencepost_scenarios::execution::runner;
-use fencepost_scenarios::{Row, Scenario, Verdict};
+use fencepost_scenarios::{Row, Scenario};
 
 /// Maximum number of runs to try, which keeps the startup delay short.
 const ATTEMPTS_MAX: usize = 64;

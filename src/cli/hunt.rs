@@ -3,7 +3,7 @@
 //! A hunt can run for hours, so it rewrites its `--json` file as it goes. That file is both the result and the
 //! checkpoint from which `--resume` continues.
 
-pub(super) mod outputs;
+pub(crate) mod outputs;
 mod progress;
 
 use std::io::ErrorKind;
@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use fencepost_scenarios::batch::hunt::{Allowance, Budget, Hunt, MAX_FAULTS, Property, Report, Request};
-use fencepost_scenarios::batch::shard::Shard;
+use fencepost_review::hunt::{Allowance, Budget, Hunt, MAX_FAULTS, Property, Report, Request};
+use fencepost_review::shard::Shard;
 use fencepost_scenarios::experiment;
 
 use super::output::Flag;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use anyhow::{bail, ensure};
-use fencepost_logs::Source;
+use fencepost_input::source::Source;
 use fencepost_scenarios::file::folder;
 
 use super::progress::reading;

@@ -23,7 +23,7 @@ const DEBOUNCE: std::time::Duration = std::time::Duration::from_secs(1);
 pub(super) fn listen() -> anyhow::Result<()> {
     use std::time::Instant;
 
-    use fencepost_scenarios::Exit;
+    use fencepost_reports::exit::Exit;
     use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
     use signal_hook::iterator::Signals;
 

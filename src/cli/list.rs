@@ -7,12 +7,12 @@ use std::ffi::OsStr;
 use anyhow::bail;
 use clap::builder::{NonEmptyStringValueParser, PossibleValue, TypedValueParser};
 use clap::{Arg, Args, Command, ValueEnum};
+use fencepost_input::nearest::did_you_mean;
+use fencepost_reports::listing::{Item, Listing};
 use fencepost_reports::numbers::wrapped;
-use fencepost_reports::terminal::listing::{Item, Listing};
 use fencepost_scenarios::Scenario;
+use fencepost_scenarios::definition::fence_names::label_of_fence;
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::syntax::fence_names::label_of_fence;
-use fencepost_scenarios::syntax::nearest::did_you_mean;
 
 use super::screen::Screen;
 use topics::{Entry, Group, Topic};

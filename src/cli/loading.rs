@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use anyhow::bail;
+use fencepost_input::load::LoadError;
+use fencepost_input::shell;
 use fencepost_models::catalogue;
 use fencepost_scenarios::Scenario;
 use fencepost_scenarios::file::{builtin, folder};
-use fencepost_scenarios::output::command_line;
-use fencepost_scenarios::syntax::load::LoadError;
 
 use super::overrides::{to_parameters, with_overrides};
 use super::screen::Screen;
@@ -31,5 +31,5 @@ pub(super) fn load(
 
 /// Returns the file that a scenario argument reads, or `None` for the name of a built-in scenario.
 pub(super) fn file(name: &str) -> Option<&Path> {
-    (name == command_line::STDIN || folder::is_path(name)).then(|| Path::new(name))
+    (name == shell::STDIN || folder::is_path(name)).then(|| Path::new(name))
 }

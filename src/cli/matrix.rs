@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use fencepost_reports::page::matrix::page;
-use fencepost_reports::terminal::matrix::{View, text};
-use fencepost_reports::terminal::pace::Work;
-use fencepost_scenarios::Exit;
-use fencepost_scenarios::batch::matrix::{self, Document, Matrix, Part, SEEDS};
+use fencepost_reports::exit::Exit;
+use fencepost_reports::pace::Work;
+use fencepost_review::matrix::report::page::page;
+use fencepost_review::matrix::report::text::{View, text};
+use fencepost_review::matrix::{self, Document, Matrix, Part, SEEDS};
 use fencepost_scenarios::verdict::progress::DUPLICATES;
 
 use super::output::{Flag, NO_INPUTS, Outputs};

@@ -6,10 +6,9 @@ use std::path::PathBuf;
 
 use anyhow::{Context, bail};
 use clap::Args;
-use fencepost_reports::terminal;
-use fencepost_scenarios::Exit;
-use fencepost_scenarios::batch::hunt::{self, Report};
-use fencepost_scenarios::batch::suite;
+use fencepost_reports::exit::Exit;
+use fencepost_review::hunt::{self, Report};
+use fencepost_review::suite::{self, report};
 
 use super::hunt::outputs::{OutputArguments, publish};
 use super::output::Flag;
@@ -75,5 +74,5 @@ fn merge_suite(
         screen.note(OTHER_BUILD);
     }
     outputs.write(Flag::Json, screen, || merged.json.clone());
-    Ok(outputs.finish(merged.exit, screen, |_| terminal::suite::merged(&merged)))
+    Ok(outputs.finish(merged.exit, screen, |_| report::merged(&merged)))
 }

@@ -13,10 +13,10 @@ use std::io::Write;
 use std::path::{self, Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use fencepost_scenarios::Exit;
+use fencepost_input::escape;
+use fencepost_reports::exit::Exit;
+use fencepost_reports::whole_file;
 use fencepost_scenarios::output::saved::{SaveError, SavedRun};
-use fencepost_scenarios::output::whole_file;
-use fencepost_scenarios::syntax::escape;
 
 use super::screen::{ClosedPipe, Screen};
 use ownership::{protection, sealed};

@@ -3,7 +3,7 @@
 use std::env;
 use std::path::{Path, PathBuf};
 
-use fencepost_scenarios::syntax::shell::Program;
+use fencepost_input::shell::Program;
 
 /// Returns the program as the user started it, for commands that are printed to that user.
 pub(super) fn started() -> Program {

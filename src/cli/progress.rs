@@ -8,8 +8,8 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use fencepost_reports::terminal::pace::{self, Pace, Work};
-use fencepost_scenarios::syntax::escape;
+use fencepost_input::escape;
+use fencepost_reports::pace::{self, Pace, Work};
 use indicatif::{ProgressBar, ProgressFinish, ProgressState, ProgressStyle};
 
 use super::interrupt::INTERRUPTED;

@@ -9,25 +9,26 @@ use anyhow::{Context, bail};
 use clap::Args;
 use fencepost_checker::history::{Entry, Header};
 use fencepost_checker::{Analysis, Digest};
+use fencepost_input::shell::STDIN;
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_models::workload::WorkloadInfo;
+use fencepost_reports::exit::Exit;
 use fencepost_reports::numbers::wrapped;
-use fencepost_reports::page;
-use fencepost_reports::story::{Story, listed};
-use fencepost_reports::{perfetto, terminal};
+use fencepost_reports::render::terminal;
 use fencepost_scenarios::definition::fault::strike::can_strike;
 use fencepost_scenarios::definition::fault::telling::{in_full, schedule_in_words};
+use fencepost_scenarios::definition::fence_names::label_of_fence;
 use fencepost_scenarios::definition::selection::{RowFilter, Selection};
 use fencepost_scenarios::execution::runner::{self, RunError};
-use fencepost_scenarios::output::command_line::{self, STDIN};
+use fencepost_scenarios::output::command_line;
 use fencepost_scenarios::output::saved::{
     HistoryMismatch, SavedRun, StoredHistory, history_of, is_history_of,
 };
-use fencepost_scenarios::syntax::fence_names::label_of_fence;
+use fencepost_scenarios::story::{Story, listed, perfetto, text};
 use fencepost_scenarios::verdict::trial::Baseline;
-use fencepost_scenarios::{Example, Exit, Row, Scenario};
+use fencepost_scenarios::{Example, Row, Scenario, page};
 use fencepost_sim::fault::Fault;
 
 use super::example::default_run;
@@ -168,7 +169,7 @@ fn replay_saved(
     let is_outdated = run.digest.is_some() && !SavedRun::is_from_this_build(path)? && !run.is_reproduced();
     if let Some(digest) = stored_digest.filter(|_| is_outdated) {
         let stored = StoredHistory::read(&history, digest)?;
-        let version = fencepost_scenarios::syntax::escape::name(&run.version);
+        let version = fencepost_input::escape::name(&run.version);
         screen.note(&format!("saved by another build (version {version}): replaying the stored history"));
         return replay_stored(&run, &stored, &[OUTDATED.to_owned()], arguments, outputs, screen);
     }
@@ -272,7 +273,7 @@ fn fixed_replay(simulation: &Simulation, story: &Story, screen: &Screen) -> Opti
     let fix = story.fixes().first().filter(|_| simulation.history.is_none())?;
     let (scenario, row) = fix.apply(&simulation.scenario, simulation.row)?;
     let command = command_line::replay(&screen.program, &scenario, row, Example::of(simulation.config.seed));
-    Some(terminal::story::command_lines(&command, screen.width))
+    Some(terminal::command_lines(&command, screen.width))
 }
 
 /// Writes the requested timeline files and returns the narrative, one part for each step.
@@ -288,7 +289,7 @@ fn render(
     if let Some(number) = arguments.finding {
         ensure_finding(number, analysis)?;
     }
-    let mut parts = terminal::story::parts(story, screen.width, screen.colour);
+    let mut parts = text::parts(story, screen.width, screen.colour);
     parts[0].insert_str(0, heading);
     Ok(parts)
 }
@@ -422,7 +423,7 @@ fn heading(run: &SavedRun, width: usize) -> String {
     let SavedRun { scenario, seed, lock, fence, workload, faults, .. } = run;
     let fence = label_of_fence(fence);
     let title = format!("{}, seed {seed}: lock {lock}, fence {fence}, workload {workload}", scenario.name);
-    let mut text = fencepost_scenarios::syntax::escape::name(&title) + "\n";
+    let mut text = fencepost_input::escape::name(&title) + "\n";
     let row = catalogue::lock(lock).zip(catalogue::workload(workload)).zip(catalogue::fence(fence));
     let row = row.map(|((lock, workload), fence)| Row { lock, fence, workload });
     // A stored run can name a lock that this build lacks. All of its faults are then listed as applied.

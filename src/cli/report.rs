@@ -1,5 +1,7 @@
 //! `fencepost report`: renders saved runs as an HTML page.
 
+pub mod page;
+
 use std::fs::File;
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
@@ -8,13 +10,13 @@ use anyhow::{Context, anyhow};
 use clap::Args;
 use fencepost_checker::{analyse, jsonl};
 use fencepost_models::catalogue;
-use fencepost_reports::page::histories::{Part, page};
-use fencepost_scenarios::Exit;
+use fencepost_reports::exit::Exit;
 use fencepost_scenarios::output::saved::{SavedRun, history_of};
 
 use super::output::{Flag, Outputs};
 use super::program;
 use super::screen::Screen;
+use page::{Part, page};
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {

@@ -13,14 +13,14 @@ use std::time::Instant;
 
 use anyhow::ensure;
 use clap::{ArgGroup, Args};
+use fencepost_reports::exit::Exit;
 use fencepost_reports::numbers::counted;
-use fencepost_reports::review::{Sizing, Summary, advice};
-use fencepost_reports::{page, terminal};
-use fencepost_scenarios::Exit;
-use fencepost_scenarios::batch::review::{self, Design, Review, ReviewError};
-use fencepost_scenarios::batch::suite::{DesignOutcome, Report};
-use fencepost_scenarios::definition::storage::Storage;
-use fencepost_scenarios::syntax::fence_names::labelled;
+use fencepost_reports::storage::Storage;
+use fencepost_review::review::report::{Sizing, Summary, advice, page, text};
+use fencepost_review::review::{self, Review, ReviewError};
+use fencepost_review::suite::{DesignOutcome, Report};
+use fencepost_scenarios::definition::fence_names::labelled;
+use fencepost_scenarios::design::Design;
 
 use super::output::{Flag, Outputs};
 use super::progress::spinner;
@@ -177,7 +177,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     };
     outputs.write(Flag::Markdown, screen, || shared.markdown());
     outputs.write(Flag::Json, screen, || summary.json(exit));
-    outputs.write(Flag::Report, screen, || page::review::page(&shared));
+    outputs.write(Flag::Report, screen, || page::page(&shared));
     if let Some(dir) = outputs.save_dir() {
         save_designs(&summary, reviews.len(), dir, &outputs);
     } else if outputs.is_empty() && !arguments.verbose && !arguments.github {
@@ -185,7 +185,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
             if designs.iter().all(|design| design.storage().is_some()) { "" } else { "--storage and " };
         outputs.note(format!("For code to paste, add {storage}--report FILE. For evidence, add --verbose."));
     }
-    let text = if arguments.verbose { terminal::review::verbose } else { terminal::review::text };
+    let text = if arguments.verbose { text::verbose } else { text::text };
     Ok(outputs.finish(exit, screen, |screen| text(&summary, screen.width, screen.colour)).code())
 }
 

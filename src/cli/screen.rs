@@ -6,11 +6,11 @@ use std::io::{self, ErrorKind, Write};
 
 use anstream::ColorChoice;
 use clap::ValueEnum;
-use fencepost_logs::secrets::Secrets;
+use fencepost_input::escape;
+use fencepost_input::secrets::Secrets;
+use fencepost_input::shell::Program;
 use fencepost_reports::numbers::wrapped;
-use fencepost_reports::terminal::pace::Work;
-use fencepost_scenarios::syntax::escape;
-use fencepost_scenarios::syntax::shell::Program;
+use fencepost_reports::pace::Work;
 use terminal_size::Width;
 
 use super::program;

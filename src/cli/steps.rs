@@ -4,7 +4,7 @@ use std::io::{self, IsTerminal};
 
 use anyhow::Context;
 use console::{Key, Term};
-use fencepost_reports::terminal::paint::Paint;
+use fencepost_reports::paint::Paint;
 
 use super::screen::Screen;
 

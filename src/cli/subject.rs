@@ -2,7 +2,7 @@
 
 use anyhow::bail;
 use clap::Args;
-use fencepost_live::Subject;
+use fencepost_audit::Subject;
 
 #[derive(Debug, Args)]
 pub(super) struct SubjectArguments {

@@ -4,19 +4,17 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use fencepost_reports::github::{whole_annotations, whole_summary};
-use fencepost_reports::junit::whole_junit;
-use fencepost_reports::review::advice;
-use fencepost_reports::terminal::pace::Work;
-use fencepost_reports::terminal::suite::{allowed_losses, design_line, line, whole_totals};
-use fencepost_scenarios::Exit;
-use fencepost_scenarios::batch::shard::Shard;
-use fencepost_scenarios::batch::suite::{
-    self, DesignOutcome, Document, Entry, Outcome, Part, Report, Status, Trouble,
-};
+use fencepost_input::load::LoadError;
+use fencepost_reports::exit::Exit;
+use fencepost_reports::pace::Work;
+use fencepost_review::review::report::advice;
+use fencepost_review::shard::Shard;
+use fencepost_review::suite::report::github::{whole_annotations, whole_summary};
+use fencepost_review::suite::report::junit::whole_junit;
+use fencepost_review::suite::report::{allowed_losses, design_line, line, whole_totals};
+use fencepost_review::suite::{self, DesignOutcome, Document, Entry, Outcome, Part, Report, Status, Trouble};
 use fencepost_scenarios::execution::runner::{Options, RunError};
 use fencepost_scenarios::file::folder;
-use fencepost_scenarios::syntax::load::LoadError;
 
 use super::output::{Flag, Outputs};
 use super::screen::Screen;

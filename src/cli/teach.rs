@@ -5,10 +5,10 @@ use std::path::PathBuf;
 
 use anyhow::anyhow;
 use clap::Args;
-use fencepost_reports::lesson::{self, COURSE, Lesson};
-use fencepost_reports::page::lessons::lessons;
-use fencepost_reports::terminal::lesson::{View, course, own_numbers, screens};
-use fencepost_scenarios::Exit;
+use fencepost_reports::exit::Exit;
+use fencepost_scenarios::lesson::page::lessons;
+use fencepost_scenarios::lesson::text::{View, course, own_numbers, screens};
+use fencepost_scenarios::lesson::{self, COURSE, Lesson};
 
 use super::output::{Flag, NO_INPUTS, Outputs};
 use super::screen::Screen;

@@ -1,8 +1,8 @@
 //! Parsers for the values of flags that several commands share. Their errors say what is expected.
 
+use fencepost_input::quantity::{self, Kind};
 use fencepost_scenarios::SEEDS_MAX;
 use fencepost_scenarios::definition::client;
-use fencepost_scenarios::syntax::quantity::{self, Kind};
 
 /// Parses `--seed 7`.
 pub(super) fn seed(text: &str) -> Result<u64, String> {
@@ -50,7 +50,7 @@ pub(super) fn library(name: &str) -> Result<String, String> {
         Ok(library) => return Ok(library.lock.name.to_owned()),
         Err(why) => why,
     };
-    Err(match fencepost_live::adapter::names::adapters().remove(name) {
+    Err(match fencepost_audit::adapter::names::adapters().remove(name) {
         None => why,
         Some(adapter) if adapter.is_election => {
             format!("it is not modelled, but `fencepost audit --library {name}` tests the real election")

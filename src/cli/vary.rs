@@ -2,18 +2,18 @@
 //! each pair of values, which gives a phase diagram.
 
 use anyhow::bail;
+use fencepost_reports::exit::Exit;
 use fencepost_reports::numbers::grouped;
-use fencepost_reports::page::sweep::page;
-use fencepost_reports::terminal::pace::Work;
-use fencepost_reports::terminal::summary::View;
-use fencepost_reports::terminal::vary as report;
+use fencepost_reports::pace::Work;
 use fencepost_scenarios::definition::selection::{RowFilter, Selection};
 use fencepost_scenarios::execution::runner::run_scenario;
 use fencepost_scenarios::experiment::undersized;
-use fencepost_scenarios::file::sweep::Sweep;
+use fencepost_scenarios::screen::summary::View;
+use fencepost_scenarios::sweep::page::page;
+use fencepost_scenarios::sweep::{Sweep, text as report};
 use fencepost_scenarios::verdict::judge;
 use fencepost_scenarios::verdict::requirement::Requirement;
-use fencepost_scenarios::{Exit, Results, Row, Scenario};
+use fencepost_scenarios::{Results, Row, Scenario};
 
 use super::output::{Flag, Outputs};
 use super::screen::Screen;

@@ -4,10 +4,10 @@
 use std::fmt::Write;
 
 use clap::Command;
+use fencepost_reports::listing::{Item, Listing};
 use fencepost_reports::numbers::wrapped;
-use fencepost_reports::terminal::listing::{Item, Listing};
-use fencepost_reports::terminal::paint::Paint;
-use fencepost_reports::terminal::story::command_lines;
+use fencepost_reports::paint::Paint;
+use fencepost_reports::render::terminal::command_lines;
 
 use super::screen::Screen;
 

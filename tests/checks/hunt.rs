@@ -197,8 +197,8 @@ fn shards_threads_and_resumption_give_the_same_bytes() {
 fn an_interrupted_hunt_keeps_its_findings_and_resumes() {
     use std::sync::atomic::{AtomicBool, Ordering};
 
-    use fencepost_scenarios::batch::hunt::{Budget, Hunt, Report, Request};
-    use fencepost_scenarios::batch::shard::Shard;
+    use fencepost_review::hunt::{Budget, Hunt, Report, Request};
+    use fencepost_review::shard::Shard;
     use fencepost_scenarios::execution::runner::Options;
     use fencepost_scenarios::experiment::defaults;
 

@@ -2,7 +2,7 @@
 //!
 //! A design whose exit code, wording and JSON say it all is a row of `review/designs.toml`.
 //!
-//! Each test that only `.ci/full` runs has a fast form, beside it or in `scenarios/src/batch/review/tests.rs`.
+//! Each test that only `.ci/full` runs has a fast form, beside it or in `review/src/review/tests.rs`.
 
 mod agreement;
 mod causes;
@@ -15,13 +15,13 @@ mod proof;
 mod reasoning;
 mod sizing;
 
-use fencepost_reports::review::{Summary, advice};
-use fencepost_reports::terminal;
-use fencepost_scenarios::Exit;
-use fencepost_scenarios::batch::review::{Assessment, Design, Outcome, Review};
+use fencepost_input::shell::Program;
+use fencepost_reports::exit::Exit;
+use fencepost_review::review::report::{Summary, advice, text};
+use fencepost_review::review::{Assessment, Outcome, Review};
 use fencepost_scenarios::definition::selection::RowFilter;
+use fencepost_scenarios::design::Design;
 use fencepost_scenarios::execution::runner::Options;
-use fencepost_scenarios::syntax::shell::Program;
 use serde_json::Value;
 
 use crate::support::review::{Stage, shared_review};
@@ -76,7 +76,7 @@ fn design(lock: &str, fence: &str, settings: &str) -> Design {
 fn wording(lock: &str, fence: &str, settings: &str) -> String {
     let reviews = [Review::scripted(&design(lock, fence, settings), &Options::default()).unwrap()];
     let program = Program::named("fencepost");
-    words(&terminal::review::text(&Summary::new(&reviews, None, &program).unwrap(), 80, false)).join(" ")
+    words(&text::text(&Summary::new(&reviews, None, &program).unwrap(), 80, false)).join(" ")
 }
 
 fn review_to(stage: Stage, design: &Design) -> Review {

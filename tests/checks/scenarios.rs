@@ -24,16 +24,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use fencepost_checker::history::FenceMode;
-use fencepost_reports::terminal::published::published;
-use fencepost_reports::terminal::summary::{self, Judgement, View};
-use fencepost_scenarios::batch::suite;
+use fencepost_input::shell::Program;
+use fencepost_reports::exit::Exit;
+use fencepost_review::suite;
 use fencepost_scenarios::definition::expectation::{Count, Party};
 use fencepost_scenarios::definition::selection::Selection;
 use fencepost_scenarios::execution::runner::{Options, run_scenario};
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::syntax::shell::Program;
+use fencepost_scenarios::screen::published::published;
+use fencepost_scenarios::screen::summary::{self, Judgement, View};
 use fencepost_scenarios::verdict::judge;
-use fencepost_scenarios::{Exit, Results, RowResult, fence_name};
+use fencepost_scenarios::{Results, RowResult, fence_name};
 
 struct Ran(Results);
 

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use fencepost::prelude::*;
-use fencepost_scenarios::batch::hunt::{Budget, Finding, Hunt, Nature, Property, Request};
-use fencepost_scenarios::batch::shard::Shard;
+use fencepost_review::hunt::{Budget, Finding, Hunt, Property, Request};
+use fencepost_review::shard::Shard;
 use fencepost_scenarios::execution::runner::Options;
 use fencepost_scenarios::experiment::defaults;
+use fencepost_scenarios::verdict::nature::Nature;
 
 const BUG: Setting = Setting::choice(
     "subtle_bug",

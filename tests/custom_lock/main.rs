@@ -14,19 +14,20 @@ use std::time::Duration;
 use std::{env, fs};
 
 use fencepost::prelude::*;
+use fencepost_input::shell::Program;
 use fencepost_models::base::policy::RequestPolicy;
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::Family;
 use fencepost_models::harness::run::run;
-use fencepost_scenarios::batch::matrix::{self, Cell};
-use fencepost_scenarios::batch::{hunt, suite};
+use fencepost_reports::verdict::Verdict;
+use fencepost_review::matrix::{self, Cell};
+use fencepost_review::{hunt, suite};
 use fencepost_scenarios::definition::parameters::{KNOWN, known};
 use fencepost_scenarios::definition::selection::Selection;
 use fencepost_scenarios::execution::runner::{Options, run_scenario, run_seed};
 use fencepost_scenarios::file::builtin;
 use fencepost_scenarios::output::saved::SavedRun;
-use fencepost_scenarios::syntax::shell::Program;
-use fencepost_scenarios::{Row, Scenario, Verdict};
+use fencepost_scenarios::{Row, Scenario};
 
 const TAKEOVER: Setting =
     Setting::duration("test_takeover", Duration::from_secs(10), "the age of a stale record");
@@ -83,7 +84,7 @@ fn files_and_overrides_reach_its_settings() {
             run_scenario(&scenario, &Selection::all(&scenario), &Options::default(), &|| {}).unwrap();
         assert_eq!((results.rows[0].exclusion(), results.rows[0].data()), (verdict, verdict));
         assert!(
-            fencepost_reports::page::page(&scenario, &results, &Program::cargo_run()).contains("test-lock")
+            fencepost_scenarios::page::page(&scenario, &results, &Program::cargo_run()).contains("test-lock")
         );
     }
 }
@@ -103,7 +104,7 @@ fn the_headline_scenarios_and_the_matrix_inject_their_faults() {
 
 #[test]
 fn a_hunt_breaks_it_and_reports_a_panic_with_its_scenario() {
-    use fencepost_scenarios::batch::hunt::{Budget, Hunt, Request};
+    use fencepost_review::hunt::{Budget, Hunt, Request};
     use fencepost_scenarios::experiment::defaults;
 
     static FRAGILE: Family = Family {

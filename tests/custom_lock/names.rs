@@ -6,7 +6,7 @@ use std::process::Command;
 use fencepost::prelude::*;
 use fencepost_models::catalogue::{self, LOCKS};
 use fencepost_models::client::lock::Family;
-use fencepost_scenarios::batch::matrix;
+use fencepost_review::matrix;
 use fencepost_scenarios::definition::parameters::known;
 use fencepost_scenarios::execution::runner::run_seed;
 use fencepost_scenarios::file::builtin;

@@ -5,7 +5,7 @@ use fencepost_models::catalogue::{self, FENCES, Library};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_scenarios::definition::fault::fit::fits;
 use fencepost_scenarios::definition::fault::scene::is_client;
-use fencepost_scenarios::syntax::fence_names::fence_label;
+use fencepost_scenarios::definition::fence_names::fence_label;
 use fencepost_scenarios::verdict::sound_fences;
 use fencepost_scenarios::{Row, Scenario, applies};
 use fencepost_sim::fault::{self, FaultKind, Target, Trigger};

@@ -2,16 +2,17 @@
 
 use std::ops::RangeInclusive;
 
+use fencepost_input::nearest::did_you_mean;
+use fencepost_input::quantity::Span;
 use fencepost_models::catalogue;
 use fencepost_models::catalogue::targets::LEDGER;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::systems::redis::replicated::DOWN_AFTER;
 use fencepost_scenarios::definition::fault::scene::Scene;
+use fencepost_scenarios::definition::fence_names::fence_labels;
 use fencepost_scenarios::definition::selection::{RowFilter, Selection};
 use fencepost_scenarios::experiment::builder::Builder;
-use fencepost_scenarios::syntax::fence_names::fence_labels;
-use fencepost_scenarios::syntax::nearest::did_you_mean;
-use fencepost_scenarios::{Row, Scenario, Span, applies};
+use fencepost_scenarios::{Row, Scenario, applies};
 use fencepost_sim::fault as scheduled;
 use fencepost_sim::fault::{FaultKind, PauseCause, Target, Trigger};
 use serde::{Deserialize, Serialize};

@@ -1,8 +1,8 @@
 //! Words the result of one run. It is never a pass: one history does not show that a design is safe.
 
 use fencepost_reports::numbers::counted;
-use fencepost_reports::story::{Story, describe_finding};
 use fencepost_scenarios::Liveness;
+use fencepost_scenarios::story::{Story, describe_finding};
 use fencepost_scenarios::verdict::Phase;
 use fencepost_scenarios::verdict::run::{RunVerdict, has_data};
 use serde::Serialize;

@@ -1,7 +1,8 @@
 use std::time::Duration;
 
+use fencepost_input::source::Source;
 use fencepost_linear::engine::Budget;
-use fencepost_logs::{Options, Source};
+use fencepost_logs::Options;
 
 /// Checks `prefix`, which selects the format, followed by `text`. The length of the text selects the options.
 pub fn check(prefix: &str, text: &[u8]) {

@@ -2,7 +2,9 @@
 
 #![no_main]
 
-use fencepost_logs::{Source, Unit, pauses::Pauses};
+use fencepost_input::source::Source;
+use fencepost_logs::Unit;
+use fencepost_logs::pauses::Pauses;
 
 libfuzzer_sys::fuzz_target!(|text: &[u8]| {
     let unit = (text.len() % 5 == 0).then_some(Unit::Milliseconds);

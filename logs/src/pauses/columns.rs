@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use fencepost_input::pattern::pattern;
+
+use super::decimal_ns;
 use super::summary::{ADVICE, is_statistic, snake_case};
-use super::{decimal_ns, pattern};
 use crate::options::Unit;
 use crate::read::decimal_mark::may_be_grouped;
 use crate::read::stamp::date;

@@ -3,9 +3,11 @@
 //! An entry may span lines, and enclose its phases and the output of concurrent threads:
 //! `1.5: [GC [ParNew: 9K->1K(9K), 0.01 secs][CMS[CMS-concurrent-mark: 0.1/0.4 secs] …, 2.1 secs]`.
 
+use fencepost_input::pattern::pattern;
+
+use super::decimal_ns;
 use super::jvm::{real_time, stamp_ns};
 use super::log::{Event, Log};
-use super::{decimal_ns, pattern};
 use crate::options::Unit;
 
 pub(super) const FORMAT: &str = "Java 8 log";

@@ -1,8 +1,10 @@
 //! Lines of the JVM's unified log (`-Xlog`), and its safepoints in any version. Decorators are optional, so a line is
 //! recognised by its message.
 
+use fencepost_input::pattern::pattern;
+
 use super::log::{Event, Log};
-use super::{decimal_ns, java8, pattern};
+use super::{decimal_ns, java8};
 use crate::options::Unit;
 use crate::read::stamp::date;
 

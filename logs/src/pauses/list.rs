@@ -1,10 +1,11 @@
 //! A list with one duration per line or row, optional titles and a heading, and `#` comments.
 
+use fencepost_input::pattern::pattern;
 use fencepost_linear::duration;
 
 use super::columns::{Columns, DELIMITERS, Row, names_pauses, unit_of};
 use super::summary::{ADVICE, Series, is_statistic, snake_case};
-use super::{LONGEST_NS, Pauses, decimal_ns, pattern};
+use super::{LONGEST_NS, Pauses, decimal_ns};
 use crate::error::{Error, Result};
 use crate::options::Unit;
 use crate::read::HEADER_ROWS;

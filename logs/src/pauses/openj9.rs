@@ -1,7 +1,9 @@
 //! OpenJ9's `-verbose:gc`, line by line: the XML of a running JVM is incomplete, and may be mixed with other output.
 
+use fencepost_input::pattern::pattern;
+
+use super::decimal_ns;
 use super::log::{Event, Log};
-use super::{decimal_ns, pattern};
 use crate::options::Unit;
 use crate::read::stamp::date;
 

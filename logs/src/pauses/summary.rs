@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::pattern;
+use fencepost_input::pattern::pattern;
 
 pub(super) const ADVICE: &str = "export each pause, or the maximum of each interval";
 /// Independent pauses rise this many times in a row in one of 40,320 lists.

@@ -1,7 +1,9 @@
 //! The guard against formats that no reader knows. It judges a line by its words, not by its layout.
 
+use fencepost_input::pattern::pattern;
+
+use super::decimal_ns;
 use super::log::Log;
-use super::{decimal_ns, pattern};
 use crate::options::Unit;
 
 /// Shorter durations are the phases that detailed logs list, and no threat to a lease.

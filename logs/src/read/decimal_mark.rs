@@ -6,9 +6,10 @@
 
 use std::borrow::Cow;
 
+use fencepost_input::pattern::pattern;
+
 use super::columns::Row;
 use crate::options::Field;
-use crate::pattern::pattern;
 
 /// The fields whose numbers may have a fraction.
 const TIMES: [Field; 5] = [Field::Time, Field::Start, Field::End, Field::Held, Field::Ttl];

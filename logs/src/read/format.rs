@@ -5,12 +5,12 @@
 
 use std::fmt;
 
+use fencepost_input::source::{Input, Source};
 use fencepost_linear::event::Process;
 use fencepost_linear::formats::{LogParser, edn_maps};
 
 use super::datum::{Annotations, Datum, Record};
 use super::lines::lines;
-use super::source::{Input, Source};
 use super::table::Table;
 use super::text::{Library, Text};
 use super::{CONTINUE, Flow, STOP, json};

@@ -5,14 +5,14 @@
 
 use std::io::Read;
 
+use fencepost_input::source::Input;
 use fencepost_linear::formats::{MAX_RECORD_BYTES, Problem, ReadError};
 
 use super::datum::Datum;
 use super::format::Sink;
 use super::lines::blocks;
-use super::plain::Entries;
-use super::source::Input;
-use super::{CONTINUE, Flow, STOP, plain};
+use super::plain::{self, Entries};
+use super::{CONTINUE, Flow, STOP};
 use crate::assumptions::Assumptions;
 use crate::error::{Error, Result};
 

@@ -5,9 +5,9 @@
 
 use std::io::{BufRead, Read};
 
+use fencepost_input::source::{BYTE_ORDER_MARK, Input};
 use fencepost_linear::formats::{MAX_RECORD_BYTES, Problem};
 
-use super::source::{BYTE_ORDER_MARK, Input};
 use super::{CONTINUE, Flow, STOP};
 use crate::error::Error;
 

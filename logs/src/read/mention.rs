@@ -5,9 +5,10 @@
 //! for the user to read. `[worker-1] Waited 30 s for lock orders` and `[worker-2] Waited 4 s for lock mail`
 //! are of one kind, with the wording `Waited s for lock`.
 
+use fencepost_input::pattern::pattern;
+
 use super::phrase::{NOUNS, mentions, possible_names, words};
 use crate::assumptions::{Assumptions, MENTION};
-use crate::pattern::pattern;
 use crate::skipped::Skipped;
 
 /// A text that has the name of a lock, or a word for one.

@@ -7,10 +7,10 @@
 //! - [`suggests_operation`] decides whether a sentence that nothing has read, such as `Stole lock x`, may be
 //!   an operation. That only makes the line a gap, so it errs towards yes.
 
+use fencepost_input::pattern::pattern;
 use fencepost_linear::event::{F, Kind};
 
 use super::datum::{Record, flattened};
-use crate::pattern::pattern;
 
 /// A longer text is a sentence, which only a pattern can read.
 const PHRASE_BYTES_MAX: usize = 64;

@@ -10,7 +10,7 @@
 //!
 //! `time` calls this for the `time` field of a record, and `find` locates a timestamp within a line.
 
-pub(super) mod find;
+pub(crate) mod find;
 
 use std::borrow::Cow;
 

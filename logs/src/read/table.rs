@@ -15,13 +15,13 @@ use std::io::{self, Read};
 
 use csv::{ByteRecord, Reader, ReaderBuilder};
 use encoding_rs::WINDOWS_1252;
+use fencepost_input::source::Input;
 use fencepost_linear::formats::{self, MAX_RECORD_BYTES, Problem};
 
 use super::datum::{Datum, integer};
 use super::decimal_mark::with_decimal_point;
 use super::format::Sink;
 use super::meaning::is_known;
-use super::source::Input;
 use super::{CONTINUE, Flow, STOP};
 use crate::assumptions::Assumptions;
 use crate::error::{Error, Result};

@@ -32,10 +32,11 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
+use fencepost_input::source::{Input, Source};
+
 use super::datum::{Annotations, Datum, lookup};
 use super::format::Sink;
 use super::mention::Mention;
-use super::source::{Input, Source};
 use super::zones::announced;
 use super::{CONTINUE, Flow, STOP};
 use crate::assumptions::Assumptions;

@@ -14,12 +14,13 @@
 
 use std::collections::BTreeMap;
 
+use fencepost_input::pattern::pattern;
+
 use super::meaning::simplified;
 use super::stamp::find::is_zone;
 use super::stamp::{Scale, stamp};
 use crate::assumptions::{Assumptions, Reach, quoted};
 use crate::options::{Gap, Options};
-use crate::pattern::pattern;
 
 const SECOND_NS: i64 = 1_000_000_000;
 /// Every zone's offset is a multiple of this, in seconds.

@@ -1,6 +1,7 @@
 //! The gate `double_holders=0` passes only a log that could have failed it.
 
-use fencepost_logs::{Gap, Options, Report, Source, check};
+use fencepost_input::source::Source;
+use fencepost_logs::{Gap, Options, Report, check};
 use proptest::prelude::*;
 
 use crate::{overlaps, passes, report, try_check};

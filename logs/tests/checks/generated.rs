@@ -8,12 +8,13 @@ mod render;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-use fencepost_logs::{Report, Source, Status, check};
+use fencepost_input::source::Source;
+use fencepost_logs::{Report, Status, check};
 use proptest::prelude::*;
 use proptest::test_runner::{TestError, TestRunner};
+use render::Layout;
 
 use crate::passes;
-use render::Layout;
 
 /// One hold. Times are in milliseconds since the start of the history.
 #[derive(Clone, Copy, Debug)]

@@ -1,7 +1,8 @@
 //! Locks in a hash, such as Redisson's, in the output of `MONITOR`.
 
+use fencepost_input::source::Source;
 use fencepost_logs::check::timing::timing;
-use fencepost_logs::{Options, Report, Source, Status};
+use fencepost_logs::{Options, Report, Status};
 
 use crate::{overlaps, passes, try_check};
 

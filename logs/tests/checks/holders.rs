@@ -1,6 +1,7 @@
 //! Double holders, stale writes and debits.
 
-use fencepost_logs::{Options, Report, Source, Status, check};
+use fencepost_input::source::Source;
+use fencepost_logs::{Options, Report, Status, check};
 
 use crate::{overlaps, report, try_check};
 

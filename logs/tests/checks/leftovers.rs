@@ -1,6 +1,7 @@
 //! What a line says beside its fields is dropped only if it cannot change the result.
 
-use fencepost_logs::{Field, Gap, LockNames, Options, Source, TimeSource, check};
+use fencepost_input::source::Source;
+use fencepost_logs::{Field, Gap, LockNames, Options, TimeSource, check};
 
 use crate::{application, lines, overlaps, passes, report, try_check};
 

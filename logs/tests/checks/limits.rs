@@ -3,7 +3,8 @@
 use std::io::{self, Read, Write};
 use std::time::Duration;
 
-use fencepost_logs::{Options, Source, Status, check};
+use fencepost_input::source::Source;
+use fencepost_logs::{Options, Status, check};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 

@@ -18,7 +18,8 @@ mod service;
 mod skipped;
 mod text;
 
-use fencepost_logs::{Options, Report, Source, Status, check};
+use fencepost_input::source::Source;
+use fencepost_logs::{Options, Report, Status, check};
 
 fn try_check(text: impl AsRef<[u8]>, configure: impl Fn(&mut Options)) -> Result<Report, String> {
     let mut options = Options::default();

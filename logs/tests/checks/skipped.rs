@@ -1,7 +1,8 @@
 //! Lines that are no operations: those that hide nothing pass, and each kind that mentions a lock is quoted.
 
+use fencepost_input::source::Source;
 use fencepost_logs::check::report::skipped;
-use fencepost_logs::{Options, Report, Source, Status, check};
+use fencepost_logs::{Options, Report, Status, check};
 
 use crate::{application, lines, passes, report, try_check};
 

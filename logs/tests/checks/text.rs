@@ -3,8 +3,9 @@
 use std::fs;
 use std::path::Path;
 
+use fencepost_input::source::Source;
 use fencepost_logs::check::timing::{Phase, timing};
-use fencepost_logs::{Field, Options, Order, Report, Source, Status, check};
+use fencepost_logs::{Field, Options, Order, Report, Status, check};
 
 use crate::{application, assert_refused, overlaps, passes, report, try_check};
 

@@ -1,8 +1,8 @@
 //! Consensus cluster setup shared by etcd, ZooKeeper, Consul, Chubby and Kubernetes.
 
-pub(super) mod heartbeats;
-pub(super) mod lock_delay;
-pub(super) mod registry;
+pub(crate) mod heartbeats;
+pub(crate) mod lock_delay;
+pub(crate) mod registry;
 mod tenures;
 
 use std::ops::RangeInclusive;

@@ -9,9 +9,9 @@
 //! Not modelled: replication, stale reads, server-side expiry, watches and multi-key transactions.
 
 mod adapter;
-pub(super) mod api;
+pub(crate) mod api;
 mod client;
-pub(super) mod observer;
+pub(crate) mod observer;
 mod server;
 
 use std::marker::PhantomData;

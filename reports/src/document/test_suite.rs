@@ -4,29 +4,29 @@ use std::time::Duration;
 
 /// The test cases of one subject, such as a scenario or a design.
 #[derive(Clone, Debug)]
-pub(crate) struct TestSuite {
-    pub(crate) name: String,
+pub struct TestSuite {
+    pub name: String,
     /// The name by which a CI server tracks the cases from one build to the next.
-    pub(crate) class: String,
-    pub(crate) elapsed: Option<Duration>,
-    pub(crate) properties: Vec<(&'static str, String)>,
-    pub(crate) cases: Vec<(String, TestStatus)>,
+    pub class: String,
+    pub elapsed: Option<Duration>,
+    pub properties: Vec<(&'static str, String)>,
+    pub cases: Vec<(String, TestStatus)>,
 }
 
 impl TestSuite {
-    pub(crate) fn new(name: impl Into<String>) -> TestSuite {
+    pub fn new(name: impl Into<String>) -> TestSuite {
         let name = name.into();
         TestSuite { class: name.clone(), name, elapsed: None, properties: Vec::new(), cases: Vec::new() }
     }
 
-    pub(crate) fn add(&mut self, case: impl Into<String>, status: TestStatus) {
+    pub fn add(&mut self, case: impl Into<String>, status: TestStatus) {
         self.cases.push((case.into(), status));
     }
 }
 
 /// The result of a test case.
 #[derive(Clone, Debug)]
-pub(crate) enum TestStatus {
+pub enum TestStatus {
     /// It passed, with a remark if the pass has conditions.
     Passed(Option<String>),
     /// It was not judged, for this reason.
@@ -39,30 +39,30 @@ pub(crate) enum TestStatus {
 
 /// The reason why a test case did not pass.
 #[derive(Clone, Debug)]
-pub(crate) struct Problem {
+pub struct Problem {
     /// A category such as `safety`.
-    pub(crate) kind: String,
-    pub(crate) message: String,
-    pub(crate) details: Option<String>,
+    pub kind: String,
+    pub message: String,
+    pub details: Option<String>,
     /// The source file and the line at which it lies.
-    pub(crate) line: Option<(String, usize)>,
+    pub line: Option<(String, usize)>,
 }
 
 impl Problem {
-    pub(crate) fn new(kind: &str, message: impl Into<String>, details: Option<String>) -> Problem {
+    pub fn new(kind: &str, message: impl Into<String>, details: Option<String>) -> Problem {
         Problem { kind: kind.to_owned(), message: message.into(), details, line: None }
     }
 }
 
 impl TestStatus {
-    pub(crate) const PASSED: TestStatus = TestStatus::Passed(None);
+    pub const PASSED: TestStatus = TestStatus::Passed(None);
 
-    pub(crate) fn skipped(reason: impl Into<String>) -> TestStatus {
+    pub fn skipped(reason: impl Into<String>) -> TestStatus {
         TestStatus::Skipped(reason.into())
     }
 
     /// Returns an error whose message is the first line of `text`.
-    pub(crate) fn error(kind: &str, text: &str) -> TestStatus {
+    pub fn error(kind: &str, text: &str) -> TestStatus {
         let first = text.lines().next().unwrap_or_default();
         TestStatus::Error(Problem::new(
             kind,

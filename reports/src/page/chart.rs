@@ -6,12 +6,12 @@ use plotters::prelude::*;
 use super::picture::escaped;
 
 // Plotters knows only RGB. These values stand for CSS variables, and never reach the page.
-pub(super) const INK: RGBColor = BLACK;
-pub(super) const FAINT: RGBColor = RGBColor(0, 0, 1);
-pub(super) const LINE: RGBColor = RGBColor(0, 0, 2);
-pub(super) const PANEL: RGBColor = RGBColor(0, 0, 3);
-pub(super) const HARM: RGBColor = RGBColor(0, 0, 4);
-pub(super) const WARN: RGBColor = RGBColor(0, 0, 5);
+pub const INK: RGBColor = BLACK;
+pub const FAINT: RGBColor = RGBColor(0, 0, 1);
+pub const LINE: RGBColor = RGBColor(0, 0, 2);
+pub const PANEL: RGBColor = RGBColor(0, 0, 3);
+pub const HARM: RGBColor = RGBColor(0, 0, 4);
+pub const WARN: RGBColor = RGBColor(0, 0, 5);
 pub(super) const GOOD: RGBColor = RGBColor(0, 0, 6);
 
 const VARIABLES: [(RGBColor, &str); 8] = [
@@ -29,7 +29,7 @@ pub(super) type Area<'a> = DrawingArea<SVGBackend<'a>, Shift>;
 pub(super) type Drawn = Result<(), DrawingAreaErrorKind<std::io::Error>>;
 
 /// Returns an inline SVG of `size` pixels. `label` is its text alternative.
-pub(super) fn plot(size: (u32, u32), label: &str, draw: impl FnOnce(&Area<'_>) -> Drawn) -> String {
+pub fn plot(size: (u32, u32), label: &str, draw: impl FnOnce(&Area<'_>) -> Drawn) -> String {
     let mut svg = String::new();
     {
         let area = SVGBackend::with_string(&mut svg, size).into_drawing_area();

@@ -3,7 +3,7 @@
 use crate::scene::{Impairment, Scene};
 
 /// Returns a list that explains the marks in a scene, and no others.
-pub(super) fn legend(scene: &Scene) -> String {
+pub fn legend(scene: &Scene) -> String {
     let lanes = || scene.lanes.iter();
     let owned = || lanes().flat_map(|lane| &lane.owned);
     let impairments = || lanes().flat_map(|lane| &lane.impairments).map(|(_, impairment)| *impairment);

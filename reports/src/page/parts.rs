@@ -75,25 +75,25 @@ impl Frame {
 }
 
 /// Renders a page that consists of a headline and a document.
-pub(crate) fn document(title: String, headline: Headline, blocks: &[Block]) -> String {
+pub fn document(title: String, headline: Headline, blocks: &[Block]) -> String {
     Page::new(headline, blocks).framed(title).to_string()
 }
 
 #[derive(Template)]
 #[template(path = "document.html")]
-pub(super) struct Page {
+pub struct Page {
     headline: Headline,
     /// A figure beside the headline, as HTML.
-    pub(super) preview: Option<String>,
+    pub preview: Option<String>,
     body: String,
 }
 
 impl Page {
-    pub(super) fn new(headline: Headline, blocks: &[Block]) -> Page {
+    pub fn new(headline: Headline, blocks: &[Block]) -> Page {
         Page { headline, preview: None, body: render::html::render(blocks) }
     }
 
-    pub(super) fn framed(&self, title: String) -> Frame {
+    pub fn framed(&self, title: String) -> Frame {
         Frame::new(title, self.to_string(), SCRIPT)
     }
 }
@@ -101,31 +101,31 @@ impl Page {
 /// The top of a page: a question and its answer.
 #[derive(Template)]
 #[template(path = "headline.html")]
-pub(crate) struct Headline {
+pub struct Headline {
     /// The kind of page, such as `Scenario gc-pause`.
-    pub(crate) kind: String,
-    pub(crate) title: String,
-    pub(crate) question: String,
-    pub(crate) signal: Signal,
-    pub(crate) answer: String,
-    pub(crate) reason: String,
+    pub kind: String,
+    pub title: String,
+    pub question: String,
+    pub signal: Signal,
+    pub answer: String,
+    pub reason: String,
     /// The limits of the answer.
-    pub(crate) notes: Vec<String>,
+    pub notes: Vec<String>,
 }
 
 /// A result in a colour, a sign and words. It is displayed as HTML.
 #[derive(Clone, Default)]
-pub(super) struct Badge {
-    pub(super) signal: Signal,
-    pub(super) text: String,
+pub struct Badge {
+    pub signal: Signal,
+    pub text: String,
 }
 
 impl Badge {
-    pub(super) fn new(signal: Signal, text: impl Into<String>) -> Badge {
+    pub fn new(signal: Signal, text: impl Into<String>) -> Badge {
         Badge { signal, text: text.into() }
     }
 
-    pub(super) fn label(&self) -> Label {
+    pub fn label(&self) -> Label {
         Label::new(&self.text, self.signal)
     }
 }

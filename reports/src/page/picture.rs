@@ -13,17 +13,17 @@ use crate::scene::{Impairment, Kind, Lane, Scene, Span};
 
 /// The width of a timeline and the left edge of its lanes, in pixels.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Layout {
+pub struct Layout {
     pub(super) width: u64,
     pub(super) left: u64,
     /// Whether labels are placed above their lanes.
     pub(super) is_narrow: bool,
 }
 
-pub(super) const WIDE: Layout = Layout { width: 1_000, left: 96, is_narrow: false };
+pub const WIDE: Layout = Layout { width: 1_000, left: 96, is_narrow: false };
 /// The layout beside a cluster view.
-pub(super) const BESIDE: Layout = Layout { width: 490, left: 80, is_narrow: false };
-pub(super) const NARROW: Layout = Layout { width: 370, left: 4, is_narrow: true };
+pub const BESIDE: Layout = Layout { width: 490, left: 80, is_narrow: false };
+pub const NARROW: Layout = Layout { width: 370, left: 4, is_narrow: true };
 
 /// The margin above the lanes, which holds the captions.
 const TOP: u64 = 26;
@@ -58,19 +58,19 @@ struct Band {
 }
 
 /// Draws the timeline. `id` prefixes its element IDs, which must be unique on the page.
-pub(super) fn draw(scene: &Scene, layout: Layout, id: &str) -> String {
+pub fn draw(scene: &Scene, layout: Layout, id: &str) -> String {
     let longest = scene.lanes.iter().map(|lane| lane.name.chars().count() as u64).max().unwrap_or(0);
     let left = if layout.is_narrow { layout.left } else { layout.left.max(LETTER * (longest + 1)) };
     Drawing { scene, layout: Layout { left, ..layout }, svg: String::new() }.render(id)
 }
 
 /// Draws the timeline for wide and for narrow screens. The style sheet shows one of the two.
-pub(super) fn responsive(scene: &Scene, id: &str) -> String {
+pub fn responsive(scene: &Scene, id: &str) -> String {
     [WIDE, NARROW].map(|layout| draw(scene, layout, id)).join("\n")
 }
 
 /// Escapes text for XML content and attribute values.
-pub(crate) fn escaped(text: &str) -> String {
+pub fn escaped(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for letter in text.chars() {
         match letter {
@@ -86,7 +86,7 @@ pub(crate) fn escaped(text: &str) -> String {
 }
 
 /// Formats nanoseconds as `12.345 s`.
-pub(super) fn seconds(ns: u64) -> String {
+pub fn seconds(ns: u64) -> String {
     format!("{}.{:03} s", ns / 1_000_000_000, ns / 1_000_000 % 1_000)
 }
 
@@ -401,7 +401,7 @@ fn describe_reason(reason: RefuseReason) -> &'static str {
 }
 
 /// Renders a timeline as a file of its own, which must embed its styles.
-pub(crate) fn standalone(scene: &Scene) -> String {
+pub fn standalone(scene: &Scene) -> String {
     let palette = include_str!("../../templates/picture.css");
     let style = format!("<style>{palette}svg {{ background: var(--back); }}</style>\n<title");
     draw(scene, WIDE, "run").replacen("<title", &style, 1) + "\n"

@@ -6,10 +6,10 @@ use askama::filters::{Html, escape};
 
 use crate::document::{Block, CheckRow, Row, STEP_HEADER, Section, Table};
 use crate::signal::Label;
-use crate::story::wording::instant;
+use crate::wording::instant;
 
 /// Renders the blocks beneath a page's title.
-pub(crate) fn render(blocks: &[Block]) -> String {
+pub fn render(blocks: &[Block]) -> String {
     all(blocks, 1)
 }
 
@@ -142,7 +142,7 @@ fn linked(text: &str, id: Option<&str>) -> String {
 }
 
 /// Renders a result in a colour, a sign and words, or as plain text if it has no signal.
-pub(crate) fn badge(label: &Label) -> String {
+pub fn badge(label: &Label) -> String {
     let Some(signal) = label.signal else { return escaped(&label.text) };
     format!(
         "<span class=\"badge {}\"><i>{}</i> {}</span>",

@@ -1,12 +1,12 @@
 //! Renders test suites as JUnit XML, which CI servers show as test results.
 
-use fencepost_scenarios::syntax::escape;
+use fencepost_input::escape;
 use quick_junit::{NonSuccessKind, Property, Report, SerializeError, TestCase, TestCaseStatus};
 
 use crate::document::{Problem, TestStatus, TestSuite};
 
 /// Renders the test suites of a command. Characters that XML forbids are removed.
-pub(crate) fn render(command: &str, suites: Vec<TestSuite>) -> Result<String, SerializeError> {
+pub fn render(command: &str, suites: Vec<TestSuite>) -> Result<String, SerializeError> {
     let mut report = Report::new(format!("fencepost {command}"));
     report.time = suites.iter().map(|suite| suite.elapsed).sum();
     report.add_test_suites(suites.into_iter().map(test_suite));

@@ -3,12 +3,12 @@
 //! Layouts that Markdown lacks become plain tables, lists or sections, and figures are left out. Text is escaped, so
 //! that it can neither add markup nor mention a user.
 
-use fencepost_scenarios::syntax::escape;
+use fencepost_input::escape;
 
 use crate::document::{Block, CheckRow, STEP_HEADER, Section, Term};
 
 /// Renders a document whose title is a heading of this level. The text ends in a line break.
-pub(crate) fn render(blocks: &[Block], level: usize) -> String {
+pub fn render(blocks: &[Block], level: usize) -> String {
     joined(blocks, level, "\n\n") + "\n"
 }
 

@@ -10,7 +10,7 @@ use textwrap::core::display_width;
 
 use crate::document::{Block, CatalogueEntry, CheckRow, Section, Table, Term};
 use crate::numbers::wrapped;
-use crate::terminal::paint::Paint;
+use crate::paint::Paint;
 
 /// The width of the labels in a list of definitions.
 const TERM_WIDTH: usize = 12;
@@ -22,12 +22,12 @@ const DESCRIPTION_WIDTH_MIN: usize = 20;
 const CHECK_INDENT: usize = 6;
 
 /// Renders a document. Every line ends in a line break.
-pub(crate) fn render(blocks: &[Block], width: usize, colour: bool) -> String {
+pub fn render(blocks: &[Block], width: usize, colour: bool) -> String {
     entries(blocks, width, colour).concat()
 }
 
 /// Renders a document in its smallest parts, such as the steps of a narrative.
-pub(crate) fn entries(blocks: &[Block], width: usize, colour: bool) -> Vec<String> {
+pub fn entries(blocks: &[Block], width: usize, colour: bool) -> Vec<String> {
     let mut screen = Screen { width, paint: Paint::new(colour), lines: Vec::new() };
     screen.blocks(blocks, "");
     screen.lines.iter().map(|line| line.replace('\u{a0}', " ") + "\n").collect()
@@ -215,7 +215,7 @@ pub fn command_lines(command: &str, width: usize) -> String {
 }
 
 /// Returns one entry per step, with the times and actors in columns.
-pub(crate) fn steps(steps: &[[String; 4]], width: usize) -> Vec<String> {
+pub fn steps(steps: &[[String; 4]], width: usize) -> Vec<String> {
     let column =
         |index: usize| steps.iter().map(|step| step[index].chars().count()).max().unwrap_or_default();
     let (time_width, actor_width) = (column(0), column(1));

@@ -23,12 +23,12 @@ use std::time::Duration;
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, Party};
 use fencepost_checker::history::{Event, Nemesis};
+use fencepost_input::quantity::SECOND;
 use fencepost_models::harness::config::{Reseed, RunConfig};
 
 use crate::definition::parameters::{DEPLOYMENT, Origin, Parameter};
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::rerun::{Rerun, SEEDS, reseeded};
-use crate::syntax::quantity::SECOND;
 use crate::verdict::Case;
 use crate::verdict::attribution::{Attribution, NeededSetting};
 use crate::verdict::symptom::Symptom;

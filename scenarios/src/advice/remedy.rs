@@ -22,6 +22,7 @@ mod stall;
 use fencepost_checker::Finding;
 use fencepost_checker::finding::{Blame, FindingKind};
 use fencepost_checker::history::{FenceMode, TokenOrigin};
+use fencepost_input::distinct::distinct;
 use fencepost_models::catalogue::{self, advice};
 use fencepost_models::client::profile::Lifetime;
 use fencepost_models::harness::advice::Hazard;
@@ -33,7 +34,6 @@ use fencepost_models::workload::Harm;
 use crate::advice::safeguards::no_mistake;
 use crate::execution::row::SeedResult;
 use crate::file::change::Change;
-use crate::syntax::distinct::distinct;
 use crate::verdict::attribution::{Attribution, NeededSetting};
 use crate::verdict::trial::{Baseline, Goal, Outcome};
 use crate::verdict::{Case, Stall, sound_fences};
@@ -59,7 +59,7 @@ pub struct Remedy {
     /// The outage that was diagnosed, or `None` if the subject is a finding or a livelock.
     pub stall: Option<Stall>,
     /// The settings that the failure needs.
-    pub(crate) settings: Vec<NeededSetting>,
+    pub settings: Vec<NeededSetting>,
     /// The candidates that were run without success.
     futile: Vec<Change>,
 }
@@ -77,7 +77,7 @@ impl Remedy {
     /// Returns the changes that a review puts through its tests. A correct client is among them even if it
     /// failed this seed, because it may have done so through an overlap that the design's fence makes
     /// harmless.
-    pub(crate) fn worth_reviewing(&self) -> Vec<Change> {
+    pub fn worth_reviewing(&self) -> Vec<Change> {
         let clients = self.candidates.iter().filter(|change| matches!(change, Change::Lock(_)));
         distinct(self.fixes.iter().chain(clients).cloned())
     }
@@ -173,7 +173,7 @@ pub(crate) fn worthwhile_ns(outage_ns: u64) -> u64 {
 
 /// Diagnoses `finding`, or the stall if there is none, without testing a change. Returns the diagnosis with
 /// the outage that it explains, if it explains one.
-pub(crate) fn untested(case: &Case<'_>, finding: Option<&Finding>) -> Option<(Diagnosis, Option<Stall>)> {
+pub fn untested(case: &Case<'_>, finding: Option<&Finding>) -> Option<(Diagnosis, Option<Stall>)> {
     match finding {
         Some(finding) => Some((diagnose(case, finding)?, None)),
         None => stall::diagnose(case),
@@ -216,7 +216,7 @@ pub(crate) fn resets(case: &Case<'_>) -> Vec<Change> {
 }
 
 /// A cause and its untested candidates.
-pub(crate) struct Diagnosis {
+pub struct Diagnosis {
     pub cause: Cause,
     pub candidates: Vec<Change>,
 }

@@ -4,21 +4,21 @@
 //! safe values come from the models. Diagnoses and reviews test these changes like any other candidate.
 
 use fencepost_checker::history::FenceMode;
+use fencepost_input::distinct::distinct;
+use fencepost_input::quantity::written_duration;
 use fencepost_models::catalogue::behaviour::MISTAKE;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::advice::Hazard;
 use fencepost_models::harness::behaviour::DATA;
 
-use crate::definition::design::Design;
+use crate::design::Design;
 use crate::file::change::Change;
-use crate::syntax::distinct::distinct;
-use crate::syntax::quantity::written_duration;
 use crate::verdict::safeguards::{BlindRetry, Safeguards, WriteLoss};
 use crate::verdict::{Case, sound_fences};
 
 impl Safeguards<'_> {
     /// Returns a change for each setting that does not prevent the hazard, but could.
-    pub(super) fn against(self, hazard: Hazard) -> Vec<Change> {
+    pub fn against(self, hazard: Hazard) -> Vec<Change> {
         self.unsafe_settings(hazard).map(|(name, safe)| Change::Set(name, safe.to_owned())).collect()
     }
 }
@@ -63,12 +63,12 @@ pub(super) fn no_idle_limit(lock: &LockInfo) -> Option<Change> {
 }
 
 /// Returns the change that removes an application's deliberate mistake.
-pub(crate) fn no_mistake() -> Change {
+pub fn no_mistake() -> Change {
     Change::Set(MISTAKE.name, "none".to_owned())
 }
 
 /// Returns the change that moves the data off the lock's servers.
-pub(super) fn separate_data() -> Change {
+pub fn separate_data() -> Change {
     Change::Set(DATA.name, "separate".to_owned())
 }
 
@@ -80,11 +80,11 @@ impl Design {
         sound_fences(self.row.workload).iter().copied().filter(is_offered).collect()
     }
 
-    pub(crate) fn lease_ns(&self) -> u64 {
+    pub fn lease_ns(&self) -> u64 {
         self.granted_lease_ns().unsigned_abs()
     }
 
-    pub(crate) fn longest_job_ns(&self) -> u64 {
+    pub fn longest_job_ns(&self) -> u64 {
         self.parameters().work().high.unsigned_abs()
     }
 }

@@ -45,9 +45,10 @@ impl Baseline<'_> {
 
 #[cfg(test)]
 mod tests {
+    use fencepost_reports::verdict::Verdict;
+
     use super::*;
     use crate::definition::scenario::Scenario;
-    use crate::execution::row::Verdict;
     use crate::execution::runner::run_with_liveness;
 
     #[test]

@@ -1,6 +1,8 @@
 //! Describes the client behaviour that a lock or library runs with, and the settings that it cannot follow.
 
 use fencepost_checker::history::{CheckDepth, FenceMode};
+use fencepost_input::distinct::distinct;
+use fencepost_input::quantity::{Kind, Span};
 use fencepost_models::base::policy::{Resends, Timeout};
 use fencepost_models::catalogue::{self, Library, WORKLOADS, behaviour};
 use fencepost_models::client::lock::{ClientMisuse, DataPlacement, LockInfo};
@@ -9,9 +11,7 @@ use fencepost_models::harness::run::misses_ledger;
 
 use crate::definition::parameters::{DEPLOYMENT, Origin, library_defaults};
 use crate::definition::scenario::{Row, Scenario, names_deployment};
-use crate::syntax::distinct::distinct;
-use crate::syntax::quantity::{Kind, Span};
-use crate::syntax::unknown_lock::Advice;
+use crate::definition::unknown_lock::Advice;
 
 /// Resolves the argument of `--library`.
 ///
@@ -211,7 +211,7 @@ impl Scenario {
     }
 
     /// States the limit on a lease, if the requested one is beyond it.
-    pub(crate) fn limited_lease(&self, lock: &'static LockInfo) -> Option<String> {
+    pub fn limited_lease(&self, lock: &'static LockInfo) -> Option<String> {
         let (requested, (shortest, longest)) = (self.client_config(lock).lease, lock.profile().lease_limits);
         let (bound, limit) = match requested {
             _ if requested < shortest => ("at least", shortest),

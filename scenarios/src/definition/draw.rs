@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use fencepost_input::quantity::Span;
 use fencepost_models::base::setting::Setting;
 use fencepost_models::catalogue::{self, RESTARTS, RETRIES, behaviour};
 use fencepost_models::harness::config::RunConfig;
@@ -15,7 +16,6 @@ use crate::definition::fault::{self, Number, Template};
 use crate::definition::neighbourhood;
 use crate::definition::parameters::{Drawn, Origin, Parameters, builtin};
 use crate::definition::scenario::{Row, Scenario};
-use crate::syntax::quantity::Span;
 
 /// The index of the parameters' random stream, chosen not to collide with a node's.
 const PARAMETER_STREAM: u32 = u32::MAX;

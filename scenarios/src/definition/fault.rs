@@ -4,7 +4,7 @@
 //! uses the same structure with a file key in place of each number. It drives the parser, `fencepost list faults`,
 //! the reference, the editor schema and the validation of saved runs.
 
-pub(crate) mod families;
+pub mod families;
 pub mod fit;
 pub mod keys;
 pub mod kinds;
@@ -15,12 +15,11 @@ pub mod strike;
 pub mod telling;
 pub(crate) mod valid;
 
+use fencepost_input::quantity::{Kind, Span};
 use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Trigger};
 
-use crate::syntax::quantity::{Kind, Span};
-
 /// A pause with the default cause.
-pub(crate) const PAUSE: FaultKind = FaultKind::Pause { cause: PauseCause::Gc };
+pub const PAUSE: FaultKind = FaultKind::Pause { cause: PauseCause::Gc };
 
 /// A fault as a scenario file describes it: its numbers are drawn for each run.
 pub type Template = Fault<Number>;

@@ -9,7 +9,7 @@ use serde::ser::{Serialize, Serializer};
 pub(crate) use known::{DEPLOYMENT, builtin};
 pub use known::{Drawn, KNOWN, KnownParameter, all_known, known};
 
-use crate::syntax::quantity::{Kind, Span};
+use fencepost_input::quantity::{Kind, Span};
 
 /// One parameter of a scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub struct Parameter {
 impl Parameter {
     /// Creates a predefined parameter with its general default.
     pub(crate) fn default_of(known: &KnownParameter) -> Parameter {
-        let span = crate::syntax::quantity::parse(known.kind, known.default);
+        let span = fencepost_input::quantity::parse(known.kind, known.default);
         Parameter {
             name: known.name.to_owned(),
             kind: known.kind,
@@ -140,7 +140,7 @@ impl Parameters {
     }
 
     /// Formats a parameter as `key=value`.
-    pub(crate) fn flag(&self, name: &str) -> String {
+    pub fn flag(&self, name: &str) -> String {
         format!("{name}={}", self.get(name).map_or("", |parameter| &parameter.written))
     }
 

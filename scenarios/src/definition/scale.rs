@@ -1,13 +1,13 @@
 //! Derives a scenario with another time scale, as runs on real servers need, and scales the durations of a fault.
 
+use fencepost_input::key::{Key, Value};
+use fencepost_input::quantity::{Kind, Span};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_sim::fault::{Fault, Trigger};
 
 use crate::definition::fault::{Number, Template, kinds};
 use crate::definition::parameters::{Origin, Parameter, Parameters};
 use crate::definition::scenario::Scenario;
-use crate::syntax::key::{Key, Value};
-use crate::syntax::quantity::{Kind, Span};
 
 impl Scenario {
     /// Returns the experiment of one lock, with new `values` for some parameters, and with `faults`, whose literal
@@ -70,7 +70,7 @@ fn durations<N>(fault: &Fault<N>) -> impl Iterator<Item = bool> + use<N> {
 }
 
 /// Returns a fault whose durations have passed through `scale`.
-pub(crate) fn with_durations(fault: &Fault, scale: impl Fn(i64) -> i64) -> Fault {
+pub fn with_durations(fault: &Fault, scale: impl Fn(i64) -> i64) -> Fault {
     let mut is_duration = durations(fault);
     fault.map(|&number| if is_duration.next() == Some(true) { scale(number) } else { number })
 }

@@ -7,6 +7,8 @@
 use std::sync::{Arc, OnceLock};
 
 use fencepost_checker::history::FenceMode;
+use fencepost_input::distinct::distinct;
+use fencepost_input::escape;
 use fencepost_models::catalogue::{self, base_lock, behaviour, standard_lock};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::harness::behaviour::DATA;
@@ -22,8 +24,6 @@ use crate::definition::parameters::{DEPLOYMENT, Parameter, Parameters};
 use crate::definition::reproduction::Fixed;
 use crate::definition::setup::Setup;
 use crate::definition::template;
-use crate::syntax::distinct::distinct;
-use crate::syntax::escape;
 
 /// The supported version of the file format.
 pub const FORMAT: i64 = 1;
@@ -68,7 +68,7 @@ pub struct Scenario {
     /// The parameters of each library in catalogue order, computed on first use.
     pub(crate) library_parameters: OnceLock<Vec<OnceLock<Parameters>>>,
     /// The file's reasons why some locks show no anomaly.
-    pub(crate) explanations: Vec<(&'static LockInfo, Explanation)>,
+    pub explanations: Vec<(&'static LockInfo, Explanation)>,
     /// The locks that are judged even if no fault fires.
     pub(crate) controls: Vec<&'static LockInfo>,
     /// The expectations, in file order.

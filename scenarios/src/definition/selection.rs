@@ -2,20 +2,19 @@
 //!
 //! A selection that would test nothing, or silently ignore a name, is an error.
 
+use fencepost_checker::history::FenceMode;
+use fencepost_input::distinct::distinct;
+use fencepost_input::nearest::{after_colon, did_you_mean};
 use fencepost_models::catalogue::{self, WORKLOADS};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::workload::WorkloadInfo;
 use thiserror::Error;
 
-use fencepost_checker::history::FenceMode;
-
 use crate::definition::fault::strike::why_none_fires;
+use crate::definition::fence_names::{fence_label, fence_labels};
+use crate::definition::lock_names;
 use crate::definition::scenario::{Row, SEEDS_MAX, Scenario};
-use crate::syntax::distinct::distinct;
-use crate::syntax::fence_names::{fence_label, fence_labels};
-use crate::syntax::lock_names;
-use crate::syntax::nearest::{after_colon, did_you_mean};
-use crate::syntax::unknown_lock::Advice;
+use crate::definition::unknown_lock::Advice;
 
 /// The row and seed filters from the command line. An empty list means the scenario's own.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -34,7 +33,7 @@ pub struct RowFilter {
 
 impl RowFilter {
     /// Selects one row by its names.
-    pub(crate) fn one(lock: &str, fence: &str, workload: &str) -> RowFilter {
+    pub fn one(lock: &str, fence: &str, workload: &str) -> RowFilter {
         let [locks, fences, workloads] = [lock, fence, workload].map(|name| vec![name.to_owned()]);
         RowFilter { locks, fences, workloads, ..RowFilter::default() }
     }

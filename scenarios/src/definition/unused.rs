@@ -2,6 +2,8 @@
 //!
 //! A setting without effect gets a note and is not an error, because released versions accepted it.
 
+use fencepost_input::distinct::distinct;
+use fencepost_input::quantity::Span;
 use fencepost_models::base::setting::{Setting, SettingKind};
 use fencepost_models::catalogue::advice;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
@@ -13,8 +15,6 @@ use crate::definition::fault::telling::in_words;
 use crate::definition::fault::{Number, Template};
 use crate::definition::parameters::{Origin, known};
 use crate::definition::scenario::{Row, Scenario};
-use crate::syntax::distinct::distinct;
-use crate::syntax::quantity::Span;
 
 /// A general parameter that only some rows use.
 struct PartialUse {

@@ -6,8 +6,8 @@
 //! An *outage* is a period in which a running client wants the lock and none believes that it holds it. The *allowance*
 //! is the time that a working lock may take to pass to the next client. [`Recovery`] lists the ways to fail.
 
-pub(crate) mod allowance;
-pub(super) mod ending;
+pub mod allowance;
+pub(crate) mod ending;
 mod stall;
 
 use fencepost_checker::Analysis;
@@ -16,11 +16,11 @@ use fencepost_checker::history::{Entry, Event, F, GiveUp, GiveUpReason, Op};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 use fencepost_models::workload::Pace;
+use fencepost_reports::verdict::Verdict;
 use fencepost_sim::RunEnd;
 
 use super::events::{is_acquired, is_fault, is_held_message, last, last_ns};
 use super::fired::last_activity_ns;
-use super::row::Verdict;
 use allowance::{allowance_ns, longest_hold_ns, nanos, startup};
 use ending::{end_of_work, is_unfinished, jobs_outstanding};
 use stall::{is_idle, is_long_outage};

@@ -11,6 +11,7 @@ use std::time::Duration;
 use fencepost_checker::history::{
     CeaseReason, CheckDepth, Event, F, GiveUp, GiveUpReason, Nemesis, NodeId, Op, RestartPolicy,
 };
+use fencepost_input::quantity::Kind;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 use fencepost_sim::RunEnd;
@@ -20,7 +21,6 @@ use crate::definition::fault::kinds::is_in_network;
 use crate::execution::events::{is_held_message, last, last_ns};
 use crate::execution::liveness::allowance::longest_hold_ns;
 use crate::execution::liveness::ending::end_of_work;
-use crate::syntax::quantity::Kind;
 
 /// A possible cause of unfinished jobs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -11,14 +11,14 @@ thread_local! {
     static LOCATION: RefCell<String> = const { RefCell::new(String::new()) };
 }
 
-pub(crate) struct Panic {
+pub struct Panic {
     /// The source file and line, or an empty string if the application has replaced the panic hook.
     pub location: String,
     pub message: String,
 }
 
 /// Calls `work` and returns its panic instead of printing it. Panics elsewhere still reach the previous hook.
-pub(crate) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, Panic> {
+pub fn caught<T>(work: impl FnOnce() -> T) -> Result<T, Panic> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let previous = panic::take_hook();

@@ -55,12 +55,12 @@ impl Rerun {
     }
 
     /// Judges whether the work went on.
-    pub(crate) fn liveness(&self) -> Liveness {
+    pub fn liveness(&self) -> Liveness {
         Liveness::of(&self.config, &self.output, &self.result.analysis)
     }
 }
 
 /// Yields a run, and then the same faults under each following seed.
-pub(crate) fn reseeded(config: &RunConfig) -> impl Iterator<Item = RunConfig> {
+pub fn reseeded(config: &RunConfig) -> impl Iterator<Item = RunConfig> {
     (0..).map(|step| RunConfig { seed: config.seed.wrapping_add(step), ..config.clone() })
 }

@@ -8,7 +8,6 @@ mod linearizability;
 mod seed;
 mod share;
 mod tally;
-mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,6 +16,7 @@ use fencepost_checker::finding::{Assumption, Assumptions, Blame, Finding, Party 
 use fencepost_checker::linearizability::Linearizability;
 use fencepost_checker::{Analysis, Digest};
 use fencepost_models::harness::run::run_for_notes;
+use fencepost_reports::interval::Interval;
 use hdrhistogram::Histogram;
 
 use crate::definition::expectation::{Count, Party};
@@ -25,17 +25,16 @@ use crate::definition::fault::strike::{Strikes, can_strike, is_for_another_row};
 use crate::definition::scenario::{Row, Scenario};
 use crate::definition::unused::{ScheduledEvent, is_empty};
 use crate::execution::accepted::Accepted;
-use crate::execution::interval::Interval;
 use crate::execution::obstacle::Obstacle;
 
 pub use super::liveness::{Liveness, Recovery};
 use availability::AvailabilityTally;
 pub use availability::Reading;
+use fencepost_reports::verdict::Verdict;
 pub use linearizability::{LinearizabilityCounts, LinearizabilityTally};
 pub use seed::SeedResult;
 pub use share::Share;
 pub use tally::{Example, Tally};
-pub use verdict::Verdict;
 
 /// The results of one row, aggregated in seed order.
 #[derive(Clone, Debug)]

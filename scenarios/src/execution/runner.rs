@@ -12,17 +12,17 @@ use fencepost_checker::{Analysis, Checker, Contradiction, Digest, analyse, diges
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_models::resources::fence::{self, Fence};
+use fencepost_reports::exit::Exit;
 use fencepost_sim::{EngineKind, RngDomain, RngStream};
 
+use crate::definition::fence_names::fence_label;
 use crate::definition::scenario::{Row, Scenario};
 use crate::definition::selection::Selection;
-use crate::execution::exit::Exit;
 use crate::execution::fired::fired;
 use crate::execution::liveness::allowance::allowance_ns;
 use crate::execution::liveness::ending::end_of_work;
 use crate::execution::obstacle::{Obstacle, holds_back_client};
 use crate::execution::row::{Liveness, RowResult, SeedResult};
-use crate::syntax::fence_names::fence_label;
 
 /// Execution options for [`run_scenario`].
 #[derive(Clone, Copy, Debug)]
@@ -62,7 +62,7 @@ impl Options {
     }
 
     /// Starts the threads for `runs` runs.
-    pub(crate) fn pool(&self, runs: u64) -> Result<rayon::ThreadPool, ThreadsError> {
+    pub fn pool(&self, runs: u64) -> Result<rayon::ThreadPool, ThreadsError> {
         let threads = self.threads_for(runs);
         let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build();
         pool.map_err(|source| ThreadsError { threads, source })
@@ -236,12 +236,12 @@ pub fn run_and_cross_check(
 }
 
 /// Simulates a run to its end, or until `stop` is set.
-pub(crate) fn simulate(config: &RunConfig, stop: Option<&'static AtomicBool>) -> RunOutput {
+pub fn simulate(config: &RunConfig, stop: Option<&'static AtomicBool>) -> RunOutput {
     run::run_compact_supervised(config, supervisor(stop))
 }
 
 /// Simulates a run only for as long as its clients can change the data.
-pub(crate) fn simulate_writes(config: &RunConfig, stop: Option<&'static AtomicBool>) -> RunOutput {
+pub fn simulate_writes(config: &RunConfig, stop: Option<&'static AtomicBool>) -> RunOutput {
     run::run_until_last_write(config, supervisor(stop))
 }
 
@@ -250,7 +250,7 @@ fn supervisor(stop: Option<&'static AtomicBool>) -> impl Fn() -> ControlFlow<()>
 }
 
 /// Checks the history of a run, like [`judge`]. Returns `None` if `stop` is set before it has been read.
-pub(crate) fn judge_until(
+pub fn judge_until(
     config: &RunConfig,
     output: &RunOutput,
     digest: Digest,

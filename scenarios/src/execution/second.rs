@@ -4,8 +4,8 @@
 //! nonzero. Only counts that are always zero or frequently nonzero on the first engine are compared.
 
 use crate::definition::expectation::Count;
+use crate::definition::fence_names::fence_label;
 use crate::execution::runner::Results;
-use crate::syntax::fence_names::fence_label;
 
 /// The number of seeds on the second engine. With fewer, even frequent events could be missed.
 pub const SEEDS: u64 = 30;

@@ -5,6 +5,7 @@
 
 use std::fmt::Write;
 
+use fencepost_input::quantity::{Kind, Span};
 use fencepost_models::catalogue::WORKLOADS;
 use fencepost_models::catalogue::targets::GRANT;
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
@@ -15,7 +16,6 @@ use crate::definition::fault::{Number, Template, exactly, valid};
 use crate::definition::parameters::{Origin, Parameter, Parameters, known};
 use crate::definition::scenario::{FORMAT, Row, SEEDS_DEFAULT, Scenario, Seeds, fence_name};
 use crate::file::written::{quoted, template_lines};
-use crate::syntax::quantity::{Kind, Span};
 
 /// The parts of a scenario with one lock, workload and fence.
 #[derive(Clone, Debug)]
@@ -155,17 +155,17 @@ impl Builder {
 ///
 /// # Panics
 /// Panics if `what` contains a number, as a clock step does.
-pub(crate) fn permanent<N>(what: &FaultKind, target: Target, when: Trigger<N>) -> Fault<N> {
+pub fn permanent<N>(what: &FaultKind, target: Target, when: Trigger<N>) -> Fault<N> {
     let what = what.map(&mut |_| unreachable!("a kind with numbers is written out in full"));
     Fault { what, target, when, lasts_ns: None }
 }
 
 /// Returns a trigger that fires some time after the first grant.
-pub(crate) fn after_first_grant(after_ns: Span) -> Trigger<Span> {
+pub fn after_first_grant(after_ns: Span) -> Trigger<Span> {
     Trigger::Event { name: GRANT.to_owned(), occurrence: Span::exactly(1), after_ns }
 }
 
 /// Returns a trigger that fires at one occurrence of an event.
-pub(crate) fn at_event(name: &str, occurrence: Span) -> Trigger<Span> {
+pub fn at_event(name: &str, occurrence: Span) -> Trigger<Span> {
     Trigger::Event { name: name.to_owned(), occurrence, after_ns: Span::exactly(0) }
 }

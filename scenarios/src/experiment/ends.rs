@@ -4,27 +4,27 @@
 //! `lease=10s..30s` and `work=1s..12s` give four designs, of which the one with a 10 s lease and 12 s jobs
 //! shows that the lease is too short.
 
+use fencepost_input::distinct::distinct;
+use fencepost_input::quantity::Span;
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 use super::fitting::scaled;
 use super::probe::Probe;
 use super::{Experiment, Result};
-use crate::definition::design::{Design, Test, overrides};
 use crate::definition::parameters::{Drawn, Parameter};
-use crate::syntax::distinct::distinct;
-use crate::syntax::quantity::Span;
+use crate::design::{Design, Test, overrides};
 
 /// The runs of each test at each end. They are few, because every test is repeated at every end.
-pub(crate) const SEEDS: u64 = 3;
+pub const SEEDS: u64 = 3;
 
 /// The length of a job, of which a run draws only a few.
-pub(crate) const WORK: &str = "work";
+pub const WORK: &str = "work";
 
 /// The delays that a run draws for each attempt or message, and that add to an outage.
 const DELAYS: [&str; 2] = ["retry", "latency"];
 
 /// Returns the team's ranges whose ends are tested: the work, the delays, and those that a run draws once.
-pub(crate) fn ranges(design: &Design) -> impl Iterator<Item = &Parameter> {
+pub fn ranges(design: &Design) -> impl Iterator<Item = &Parameter> {
     let has_ends = |range: &Parameter| {
         range.name == WORK
             || DELAYS.contains(&&*range.name)
@@ -43,7 +43,7 @@ fn end(range: &Parameter, is_low: bool) -> Span {
 
 /// Returns the design with its ranges reduced to their ends: all high, all low, and each one low while the
 /// others are high, as with the shortest lease and the longest job.
-pub(crate) fn ends(design: &Design) -> Result<Vec<Design>> {
+pub fn ends(design: &Design) -> Result<Vec<Design>> {
     let ranges: Vec<_> = ranges(design).collect();
     // Returns the flags that pin every range: to its low end if `is_low` holds for its index.
     let pinned = |is_low: &dyn Fn(usize) -> bool| -> Vec<_> {
@@ -66,7 +66,7 @@ pub(crate) fn ends(design: &Design) -> Result<Vec<Design>> {
 /// Returns the test without a fault, with the clock of one client at one end of the team's ranges for offset
 /// and drift, and all other clocks at the other end. Only the difference matters, and a range cannot express
 /// that.
-pub(crate) fn with_skewed_clocks(design: &Design, probe: &Probe) -> Result<Vec<Experiment>> {
+pub fn with_skewed_clocks(design: &Design, probe: &Probe) -> Result<Vec<Experiment>> {
     let [offset, drift] = [design.parameters().clock_offset(), design.parameters().drift_ppm()];
     if offset.is_single() && drift.is_single() {
         return Ok(Vec::new());

@@ -6,34 +6,29 @@
 //! therefore grow or shrink with what the [`Probe`] has measured. A value that the team has set is never
 //! changed.
 
+use fencepost_input::quantity::{DURATION_MAX, SECOND, Span, nanos};
 use fencepost_models::base::policy::Timeout;
 use fencepost_models::workload::Pace;
 
 use super::probe::Probe;
 use super::server_loss::restart_of;
 use super::{Experiment, Result, built_in};
-use crate::definition::design::{Design, Test};
 use crate::definition::scenario::Scenario;
-use crate::syntax::quantity::{DURATION_MAX, SECOND, Span, nanos};
-use crate::verdict::design::server_loss::hides_servers;
-use crate::verdict::outage::Outage;
+use crate::design::outage::Outage;
+use crate::design::{Design, Test};
+use crate::verdict::server_loss::hides_servers;
 
 /// The most jobs per client with which short jobs are made to last until a fault. It bounds the time of a
 /// run.
 const JOBS_MAX: i64 = 200;
 /// The factor by which the work grows to outlast a fault that blocks writes.
-pub(crate) const MORE_JOBS: i64 = 4;
+pub const MORE_JOBS: i64 = 4;
 /// The lease for which the built-in pause was written, in seconds. No pause is sized for a shorter wait.
 const WAIT_MIN_SECONDS: i64 = 10;
 
 /// Returns a scenario whose fault and load are large enough to reach the design's timers. `takeover` is the
 /// wait for the lock of a paused holder.
-pub(crate) fn scaled(
-    test: Test,
-    design: &Design,
-    probe: &Probe,
-    takeover: Option<Outage>,
-) -> Result<Experiment> {
+pub fn scaled(test: Test, design: &Design, probe: &Probe, takeover: Option<Outage>) -> Result<Experiment> {
     let mut experiment = design.configure(test)?;
     // A cluster's failover leaves a single server down for good, after which nothing can go wrong.
     if let [only] = &probe.lock_servers[..]
@@ -110,7 +105,7 @@ fn outlast_pause(scenario: &mut Scenario, design: &Design) -> Result<()> {
 }
 
 /// Returns an experiment with so many more jobs that some start after its fault has healed.
-pub(crate) fn outlasting(experiment: Experiment, design: &Design) -> Result<Experiment> {
+pub fn outlasting(experiment: Experiment, design: &Design) -> Result<Experiment> {
     let Experiment { test, lacks_replica, mut scenario } = experiment;
     let jobs = scenario.parameters_of(design.row().lock).jobs().high;
     design.adjust(&mut scenario, "jobs", Span::exactly(jobs * MORE_JOBS))?;

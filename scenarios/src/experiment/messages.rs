@@ -17,7 +17,7 @@ const RESPONSES_MAX: usize = 8;
 
 /// Returns the messages of each operation in order, each with the trigger that fires at it. A trigger counts
 /// the occurrences of its event over the whole run, from 1.
-pub(crate) fn by_operation(messages: &[MarkedMessage]) -> BTreeMap<OpId, Vec<(Trigger, MarkedMessage)>> {
+pub fn by_operation(messages: &[MarkedMessage]) -> BTreeMap<OpId, Vec<(Trigger, MarkedMessage)>> {
     let (mut counts, mut operations) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
     for message in messages {
         let count = counts.entry(message.event).or_insert(0);
@@ -32,7 +32,7 @@ pub(crate) fn by_operation(messages: &[MarkedMessage]) -> BTreeMap<OpId, Vec<(Tr
 /// first. A response is given as the name of its event and the occurrence.
 ///
 /// The second value says whether a release succeeded. None does if every job outlasts its lease.
-pub(crate) fn responses(config: &RunConfig) -> (Vec<(&'static str, i64)>, bool) {
+pub fn responses(config: &RunConfig) -> (Vec<(&'static str, i64)>, bool) {
     let (output, messages) = run_listing_messages(config);
     let first_success = |kind| {
         output.entries.iter().find_map(|entry| match &entry.event {

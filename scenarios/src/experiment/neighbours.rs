@@ -8,6 +8,8 @@
 //! ```
 
 use fencepost_checker::history::CheckDepth;
+use fencepost_input::distinct::distinct;
+use fencepost_input::quantity::{DURATION_MAX, Kind, SECOND, Span, nanos};
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_sim::fault::{FaultKind, Target, Trigger};
 
@@ -16,8 +18,6 @@ use crate::definition::fault::scene::is_client;
 use crate::definition::fault::{Number, Template};
 use crate::definition::parameters::{Origin, Parameter};
 use crate::definition::scenario::{Row, Scenario};
-use crate::syntax::distinct::distinct;
-use crate::syntax::quantity::{DURATION_MAX, Kind, SECOND, Span, nanos};
 use crate::verdict::comparison::Condition;
 
 /// A crash that follows its event within this time has no earlier neighbour.

@@ -10,6 +10,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use fencepost_checker::history::{Event, F, FenceMode, Op};
+use fencepost_input::quantity::{Span, nanos};
 use fencepost_models::base::aims::NodeInfo;
 use fencepost_models::base::setting::{Setting, SettingKind};
 use fencepost_models::catalogue;
@@ -21,30 +22,29 @@ use fencepost_models::workload::{Pace, WORKLOADS};
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 use super::{ExperimentError, Result};
-use crate::definition::design::{Design, Test};
 use crate::definition::fault::PAUSE;
 use crate::definition::fault::scene::Scene;
 use crate::definition::scenario::{Row, Scenario};
+use crate::design::outage::Outage;
+use crate::design::{Design, Test};
 use crate::execution::rerun::Rerun;
 use crate::execution::row::{Liveness, SeedResult};
-use crate::syntax::quantity::{Span, nanos};
-use crate::verdict::outage::Outage;
 
 /// The number of instants at which a holder is stopped. It is prime, so that they do not align with renewals.
-pub(crate) const INSTANTS: u32 = 47;
+pub const INSTANTS: u32 = 47;
 /// The stride that pairs instants with job lengths. A ratio near the golden one spreads the pairs evenly.
 const STRIDE: u32 = 29;
 /// Most outages vary little, so they are measured at every seventh instant.
 const OUTAGE_STEP: u32 = 7;
 /// The wait beyond all timers after which an outage counts as open. TCP gives up after about 15 minutes.
-pub(crate) const GRACE: Duration = Duration::from_secs(20 * 60);
+pub const GRACE: Duration = Duration::from_secs(20 * 60);
 /// The ticks that a schedule has beyond the wait of a client that keeps asking. A waiter that times the lease
 /// itself needs two to take over, and the rest are a margin.
 const SPARE_TICKS: u32 = 5;
 
 /// The measured properties of a design, and the means to run it with a holder that stops.
 #[derive(Clone)]
-pub(crate) struct Probe {
+pub struct Probe {
     /// The pause test with the design's settings, whose faults and load each run replaces.
     scenario: Scenario,
     /// The design's lock without a fence, in the first workload, whose clients wait for the lock.

@@ -10,6 +10,7 @@
 
 use std::time::Duration;
 
+use fencepost_input::quantity::{DURATION_MAX, MS, SECOND, Span, nanos};
 use fencepost_models::base::aims::PRIMARY;
 use fencepost_models::base::policy::Timeout;
 use fencepost_models::catalogue;
@@ -20,13 +21,12 @@ use super::builder::{after_first_grant, at_event, permanent};
 use super::fitting::scaled;
 use super::probe::Probe;
 use super::{Experiment, Result, SEEDS};
-use crate::definition::design::{Design, Test};
 use crate::definition::fault::scene::Scene;
 use crate::definition::fault::strike::can_strike;
 use crate::definition::parameters::{Origin, Parameter};
 use crate::definition::scenario::Scenario;
-use crate::syntax::quantity::{DURATION_MAX, MS, SECOND, Span, nanos};
-use crate::verdict::design::server_loss::{Fate, ServerLoss, Victim, hides_servers};
+use crate::design::{Design, Test};
+use crate::verdict::server_loss::{Fate, ServerLoss, Victim, hides_servers};
 
 /// A wait that outlasts TCP's retransmissions, which take about 15 minutes, so that it does not act as a
 /// request timeout.
@@ -44,7 +44,7 @@ const TERM_JOBS_MAX: i64 = 1_000;
 const RESTART: Span = Span { low: 100 * MS, high: SECOND };
 
 /// One way to lose a server.
-pub(crate) struct Form {
+pub struct Form {
     pub experiment: Experiment,
     /// The lost server and its fate, or `None` if the form is not such a simple loss.
     pub loss: Option<ServerLoss>,
@@ -88,7 +88,7 @@ fn during_a_job(design: &Design) -> Trigger<Span> {
 }
 
 /// Returns the forms of the failover test that apply to a design.
-pub(crate) fn forms(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
+pub fn forms(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
     let plain = |experiment| Form { experiment, loss: None, seeds: SEEDS, must_fire: true };
     let mut forms = losses(design, probe)?;
     if let Some(ns) = detection_ns(design) {
@@ -111,7 +111,7 @@ pub(crate) fn forms(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
 
 /// Returns an experiment in which each server is killed instead of losing power, or `None` if none loses
 /// power.
-pub(crate) fn with_kills(fitted: &Experiment, design: &Design) -> Result<Option<Experiment>> {
+pub fn with_kills(fitted: &Experiment, design: &Design) -> Result<Option<Experiment>> {
     let (scenario, row) = (&fitted.scenario, design.row());
     let mut faults = scenario.faults_of(row.lock).to_vec();
     faults.retain(|fault| can_strike(fault, row).is_ok());
@@ -193,7 +193,7 @@ fn loss_modes(design: &Design) -> Vec<LossMode> {
 }
 
 /// Returns the forms in which one server dies for good or restarts: each mode of loss for each target.
-pub(crate) fn losses(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
+pub fn losses(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
     use Fate::{Dies, Restarts};
     use FaultKind::{Kill, PowerOff};
     let (mut forms, at, has_limit) = (Vec::new(), during_a_job(design), design.max_outage_ns().is_some());
@@ -266,7 +266,7 @@ fn outlast_term(scenario: &mut Scenario, design: &Design, probe: &Probe) -> Resu
 
 /// Returns the forms in which a server dies with a request in flight, which its client then awaits or
 /// resends. A random time rarely hits one.
-pub(crate) fn forms_at_requests(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
+pub fn forms_at_requests(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
     let has_primary = detection_ns(design).is_some();
     // A fault at a message hits its receiver if that has the role.
     let (victim, role, seeds) = match design.row().lock.family.aims.all {

@@ -9,6 +9,8 @@
 //! 80 s holders overlap, so the row becomes inconclusive, and its note says to add `--set pause=80s`.
 
 use fencepost_checker::history::FenceMode;
+use fencepost_input::distinct::distinct;
+use fencepost_input::quantity::{Kind, Span};
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::config::RunConfig;
@@ -24,8 +26,6 @@ use crate::execution::rerun::{Rerun, SEEDS};
 use crate::execution::row::{RowResult, Undersized};
 use crate::execution::runner::{Options, Results, RunError, is_set};
 use crate::file::builtin;
-use crate::syntax::distinct::distinct;
-use crate::syntax::quantity::{Kind, Span};
 use crate::verdict::symptom::Symptom;
 
 const SECOND_NS: i64 = 1_000_000_000;

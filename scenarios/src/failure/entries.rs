@@ -1,21 +1,22 @@
 //! The entries of the catalogue, grouped by what goes wrong.
 
-pub(super) mod calls;
-pub(super) mod expiry;
-pub(super) mod held;
-pub(super) mod ownership;
-pub(super) mod schedule;
-pub(super) mod server;
-pub(super) mod unobtained;
-pub(super) mod writes;
+pub(crate) mod calls;
+pub(crate) mod expiry;
+pub(crate) mod held;
+pub(crate) mod ownership;
+pub(crate) mod schedule;
+pub(crate) mod server;
+pub(crate) mod unobtained;
+pub(crate) mod writes;
+
+use fencepost_input::quantity::Span;
 
 use super::Failure;
 use super::trace::Trace;
 use super::wording::{Context, Wording};
-use crate::definition::design::Design;
-use crate::experiment::stage::{Form, Stage};
-use crate::syntax::quantity::Span;
-use crate::verdict::incident::Timing;
+use crate::design::Design;
+use crate::failure::sighting::Timing;
+use crate::failure::stage::{Form, Stage};
 
 /// The fix for a cause that no lock can prevent.
 const SAFE_TO_REPEAT: &str =

@@ -2,8 +2,9 @@
 
 use std::str::FromStr;
 
-use crate::definition::incident::{Symptom, SymptomKind};
-use crate::syntax::nearest::did_you_mean;
+use fencepost_input::nearest::did_you_mean;
+
+use crate::failure::incident::{Symptom, SymptomKind};
 
 /// One question about an incident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use fencepost_models::catalogue::Library;
 use fencepost_models::client::lock::LockInfo;
 
 use super::Failure;
-use crate::definition::incident::Symptom;
+use crate::failure::incident::Symptom;
 
 const TABLE: &str = include_str!("../../data/incidents.csv");
 
@@ -37,7 +37,7 @@ impl Failure {
 
     /// Returns the [`report_count`](Failure::report_count), with the reports of this very symptom counted twice. Alone,
     /// those are too few to order the causes.
-    pub(crate) fn frequency(&self, symptom: Symptom) -> usize {
+    pub fn frequency(&self, symptom: Symptom) -> usize {
         self.reports(symptom).map(|report| 1 + usize::from(report.symptom == symptom)).sum()
     }
 

@@ -4,12 +4,13 @@
 //! answers to the question about the lock's state, or about the order of two runs. A dead holder, for example,
 //! leaves a lease whose expiry falls, but a session lock without any expiry.
 
+use fencepost_input::distinct::distinct;
+
 use super::Failure;
 use super::question::{Answer, LockState};
-use crate::advice::incident::Reproduction;
-use crate::definition::design::Design;
-use crate::definition::incident::Symptom;
-use crate::syntax::distinct::distinct;
+use crate::design::Design;
+use crate::failure::incident::Symptom;
+use crate::failure::reproduction::Reproduction;
 
 const FREE: Answer = Answer::Lock(LockState::Free);
 
@@ -94,7 +95,7 @@ impl Trace {
 
 impl Failure {
     /// Returns `true` if the lock's expiry can move forward although its owner does not renew it.
-    pub(crate) fn renews_without_owner(&self) -> bool {
+    pub fn renews_without_owner(&self) -> bool {
         self.traces.contains(&Trace::State(LockState::Renewed))
     }
 
@@ -133,13 +134,7 @@ impl Failure {
     ///
     /// A client that stops between `SETNX` and `EXPIRE` leaves a key without an expiry. That run and its fixes say nothing
     /// to a team that has seen the expiry fall, although a client that stops during its job would explain that.
-    pub(crate) fn is_example(
-        &self,
-        run: &Reproduction,
-        sign: Answer,
-        design: &Design,
-        symptom: Symptom,
-    ) -> bool {
+    pub fn is_example(&self, run: &Reproduction, sign: Answer, design: &Design, symptom: Symptom) -> bool {
         let Answer::Lock(state) = sign else { return sign != Answer::InTurn || !run.has_overlap };
         // The run is that of the model, even if the team's own lock may differ from it.
         let of_model = |failure: &Failure| -> Vec<Answer> {

@@ -4,9 +4,9 @@ use fencepost_models::client::profile::Profile;
 use fencepost_models::workload::Pace;
 
 use super::Failure;
-use crate::advice::incident::Reproduction;
-use crate::definition::design::Design;
-use crate::definition::incident::{Incident, Symptom, earliest_expiry_ns};
+use crate::design::Design;
+use crate::failure::incident::{Incident, Symptom, earliest_expiry_ns};
+use crate::failure::reproduction::Reproduction;
 
 /// The words in which a diagnosis presents a cause. `{lease}` stands for the lease or the server's idle timeout, and `{timer}`
 /// for the part of it after which a silent holder loses the lock.

@@ -4,15 +4,15 @@ use std::io;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
+use fencepost_input::diagnostic::ScenarioError;
+use fencepost_input::load::{LoadError, read_file, read_text};
+use fencepost_input::nearest::did_you_mean;
+use fencepost_input::shell::STDIN;
 use fencepost_models::catalogue;
 
 use crate::definition::scenario::Scenario;
-use crate::file::diagnostic::ScenarioError;
 use crate::file::folder::{self, Contents};
 use crate::file::prune;
-use crate::syntax::load::{LoadError, read_file, read_text};
-use crate::syntax::nearest::did_you_mean;
-use crate::syntax::shell::STDIN;
 
 /// A built-in scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,12 +3,12 @@
 use std::fmt;
 
 use fencepost_checker::history::FenceMode;
+use fencepost_input::shell::quoted;
 use fencepost_models::client::lock::LockInfo;
 
+use crate::definition::lock_names::lock_flag;
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection};
-use crate::syntax::lock_names::lock_flag;
-use crate::syntax::shell::quoted;
 
 /// A change to a run. It is displayed as the flag that makes it.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fmt, fs, io};
 
+use fencepost_input::load::FILE_BYTES_MAX;
+use fencepost_input::shell::quoted;
 use thiserror::Error;
 use toml::de::DeTable;
 
 use crate::definition::scenario::Scenario;
-use crate::syntax::load::FILE_BYTES_MAX;
-use crate::syntax::shell::quoted;
 
 /// The maximum number of scenarios or subdirectories listed.
 const SHOWN_MAX: usize = 20;

@@ -14,8 +14,8 @@ use toml::de::{DeTable, DeValue};
 
 use crate::definition::keys;
 use crate::definition::keys::per_lock::{FOR_LOCK, SETUPS};
+use crate::definition::lock_names::locks_named;
 use crate::definition::parameters::{DEPLOYMENT, Parameters, builtin};
-use crate::syntax::lock_names::locks_named;
 
 /// The predefined parameters of release 0d65a3e, to which a fault has been able to refer since. This list never changes.
 const RELEASED: &str = "\
@@ -51,7 +51,7 @@ pub(super) fn rename_collisions(text: &str) -> Cow<'_, str> {
 }
 
 /// Returns the name of the parameter that `--set name=…` addresses.
-pub(super) fn current_name<'a>(parameters: &Parameters, name: &'a str) -> Cow<'a, str> {
+pub(crate) fn current_name<'a>(parameters: &Parameters, name: &'a str) -> Cow<'a, str> {
     let renamed = format!("{PREFIX}{name}");
     if was_free(name) && parameters.get(&renamed).is_some() { renamed.into() } else { name.into() }
 }

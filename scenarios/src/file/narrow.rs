@@ -2,6 +2,8 @@
 //!
 //! Comments are preserved. Expectations for removed rows are removed too, because the parser would reject them.
 
+use fencepost_input::diagnostic::ScenarioError;
+use fencepost_input::distinct::distinct;
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::workload::WorkloadInfo;
@@ -9,11 +11,9 @@ use thiserror::Error;
 use toml_edit::{Array, DocumentMut, Item, TableLike, Value};
 
 use crate::definition::expectation::Expectation;
+use crate::definition::lock_names::covered_by;
 use crate::definition::scenario::{Row, Scenario, fence_name};
 use crate::definition::selection::{RowFilter, Selection, SelectionError};
-use crate::file::diagnostic::ScenarioError;
-use crate::syntax::distinct::distinct;
-use crate::syntax::lock_names::covered_by;
 
 /// An error from narrowing a scenario.
 #[derive(Debug, Error)]

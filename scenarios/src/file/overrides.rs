@@ -2,14 +2,14 @@
 //!
 //! An override changes the parsed scenario. The text of the file follows only when it is printed or saved.
 
+use fencepost_input::diagnostic::ScenarioError;
+use fencepost_input::nearest::{after_colon, did_you_mean};
+use fencepost_input::quantity::{self, Kind, Span};
 use thiserror::Error;
 
 use super::{edit, migrate};
 use crate::definition::parameters::{Parameter, has_own_default, is_plain, scales};
 use crate::definition::scenario::Scenario;
-use crate::file::diagnostic::ScenarioError;
-use crate::syntax::nearest::{after_colon, did_you_mean};
-use crate::syntax::quantity::{self, Kind, Span};
 
 /// An error from overriding a parameter.
 #[expect(missing_docs, reason = "the error messages document the fields")]
@@ -109,7 +109,7 @@ impl Scenario {
     }
 
     /// Overrides a parameter as `--set` would, so that the command which replays a run can repeat it.
-    pub(crate) fn set_to(&mut self, name: &str, value: Span) -> Result<(), SetError> {
+    pub fn set_to(&mut self, name: &str, value: Span) -> Result<(), SetError> {
         let kind = self.parameters.get(name).map_or(Kind::Integer, |parameter| parameter.kind);
         self.set(&format!("{name}={}", value.written(kind)))
     }

@@ -3,16 +3,16 @@
 mod literal;
 mod value;
 
+use fencepost_input::distinct::distinct;
+use fencepost_input::nearest::did_you_mean;
+use fencepost_input::quantity::{self, Kind};
+use fencepost_input::source_code;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::catalogue::library::{Notation, OwnName};
 use fencepost_models::catalogue::{Library, libraries};
 use fencepost_models::client::lock::LockInfo;
 
 use crate::definition::parameters::{KnownParameter, all_known, known};
-use crate::syntax::distinct::distinct;
-use crate::syntax::nearest::did_you_mean;
-use crate::syntax::quantity::{self, Kind};
-use crate::syntax::source_code;
 
 pub use literal::as_literal;
 
@@ -153,11 +153,11 @@ fn usual_settings(lock: &'static LockInfo) -> Vec<&'static str> {
 
 #[cfg(test)]
 mod tests {
+    use fencepost_input::quantity::{SECOND, Span};
     use fencepost_models::catalogue;
 
     use super::*;
-    use crate::batch::review::Design;
-    use crate::syntax::quantity::{SECOND, Span};
+    use crate::design::Design;
 
     fn translated(library: &str, flag: &str) -> Option<Result<String, String>> {
         let (key, value) = flag.split_once('=').unwrap();

@@ -8,8 +8,8 @@ use toml_edit::{DocumentMut, Item, TableLike, Value};
 use super::migrate::references;
 use crate::definition::keys::per_lock::{CONTROLS, EXPLAIN, FOR_LOCK, SETUPS};
 use crate::definition::keys::{self, ALSO_WITH, LOCKS, PARAMETERS, SEEDS, SEEDS_OF_OTHERS};
+use crate::definition::lock_names::locks_named;
 use crate::definition::parameters::KNOWN;
-use crate::syntax::lock_names::locks_named;
 
 /// Returns the remaining text, or `None` if no lock remains.
 pub(super) fn pruned(text: &str) -> Option<String> {

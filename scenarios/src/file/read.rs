@@ -11,8 +11,10 @@ pub(crate) mod fault;
 mod head;
 pub(crate) mod numbers;
 mod per_lock;
-pub(crate) mod section;
 
+use fencepost_input::diagnostic::{Problem, ScenarioError};
+use fencepost_input::key;
+use fencepost_input::section::{Piece, Reader, Section, table};
 use fencepost_models::catalogue::{self, WORKLOADS};
 use toml::de::DeTable;
 
@@ -21,13 +23,9 @@ use crate::definition::keys::per_lock::{CONTROLS, EXPLAIN, INJECTS, SETUPS};
 use crate::definition::keys::{self, HEAD};
 use crate::definition::parameters::Parameters;
 use crate::definition::scenario::{self, Scenario};
-use crate::file::diagnostic::{Problem, ScenarioError};
+use crate::definition::unknown_lock::Advice;
 use crate::file::read::fault::read as read_faults;
-use crate::file::read::section::table;
-use crate::syntax::key;
-use crate::syntax::unknown_lock::Advice;
 use per_lock::Inherited;
-use section::{Piece, Reader, Section};
 
 impl Scenario {
     /// Parses a scenario.
@@ -46,7 +44,7 @@ impl Scenario {
 }
 
 /// Returns `true` if a text is meant as a design file, even one with errors.
-pub(crate) fn is_design(text: &str) -> bool {
+pub fn is_design(text: &str) -> bool {
     let (table, _) = DeTable::parse_recoverable(text);
     let table = table.get_ref();
     match table.get(keys::FORMAT_KEY.name).and_then(|format| format.get_ref().as_str()) {

@@ -1,18 +1,18 @@
 //! The effective configuration that `--print-config` shows: every value and its origin.
 
+use fencepost_input::diagnostic::line_of;
+use fencepost_input::distinct::distinct;
+use fencepost_input::key::{Absent, Key, canonical_name};
 use fencepost_models::client::lock::LockInfo;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::definition::fault::keys::{EVENT_KEYS, POINT_KEYS, PRESET, WHAT};
 use crate::definition::fault::{kinds, presets};
+use crate::definition::fence_names::fence_label;
 use crate::definition::parameters::{Origin, Parameter, Parameters, has_own_default, scales};
 use crate::definition::scenario::{FORMAT, Row, Scenario};
 use crate::definition::selection::{RowFilter, Selection, SelectionError};
-use crate::file::diagnostic::line_of;
-use crate::syntax::distinct::distinct;
-use crate::syntax::fence_names::fence_label;
-use crate::syntax::key::{Absent, Key, canonical_name};
 
 /// A value and its origin.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,6 +2,8 @@
 
 use std::fmt::Write;
 
+use fencepost_input::key::Key;
+use fencepost_input::quantity::Kind;
 use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Fault, FaultKind, Trigger};
 
@@ -9,8 +11,6 @@ use crate::definition::fault::keys::{AFTER, AT, EVENT, LASTS, OCCURRENCE, PASSIN
 use crate::definition::fault::kinds::{self, CAUSES, SHAPES};
 use crate::definition::fault::{Number, Template, exactly, scene};
 use crate::definition::parameters::literal;
-use crate::syntax::key::Key;
-use crate::syntax::quantity::Kind;
 
 /// Formats a fault as the body of a `[[faults]]` table.
 pub fn lines(fault: &Fault) -> String {
@@ -99,6 +99,7 @@ pub(crate) fn quoted(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use fencepost_input::quantity::{self, Span};
     use fencepost_models::catalogue;
     use fencepost_sim::fault::{Share, Target};
 
@@ -106,7 +107,6 @@ mod tests {
     use crate::Scenario;
     use crate::definition::fault::kinds::Needs;
     use crate::definition::fault::valid;
-    use crate::syntax::quantity::{self, Span};
 
     /// Validates a fault, and asserts that the parser accepts the same ones.
     fn check(fault: &Fault, lock: &str) -> Result<(), String> {

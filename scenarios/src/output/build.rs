@@ -23,7 +23,7 @@ pub(super) fn is_built_in(lock: &LockInfo) -> bool {
 /// run on machines of different kinds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub(crate) struct Build(Option<String>);
+pub struct Build(Option<String>);
 
 impl Build {
     /// Returns the identity of this process's executable.

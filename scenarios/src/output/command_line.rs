@@ -3,20 +3,21 @@
 //! A command must repeat the same runs when it is pasted, so it names the program as the user started it, and
 //! carries the scenario's `--set` overrides.
 
+use fencepost_input::distinct::distinct;
+use fencepost_input::shell::{Program, quoted};
+
 use crate::definition::explanation::Counterexample;
+use crate::definition::fence_names::fence_label;
 use crate::definition::parameters::{self, DEPLOYMENT, Origin};
 use crate::definition::scenario::{Row, SEEDS_DEFAULT, Scenario, fence_name};
 use crate::definition::selection::Selection;
 use crate::execution::row::Example;
 use crate::execution::runner::Results;
-use crate::file::vary::Vary;
 use crate::output::saved::folder_name;
-use crate::syntax::distinct::distinct;
-use crate::syntax::fence_names::fence_label;
-use crate::syntax::shell::{Program, quoted};
+use crate::sweep::argument::Vary;
 
-pub use crate::syntax::lock_names::lock_flag;
-pub use crate::syntax::shell::STDIN;
+pub use crate::definition::lock_names::lock_flag;
+use fencepost_input::shell::STDIN;
 
 /// Returns a note that explains the `FILE` placeholder, if the scenario came from stdin.
 pub fn note(scenario: &Scenario) -> Option<&'static str> {

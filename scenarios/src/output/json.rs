@@ -11,7 +11,11 @@ use fencepost_checker::Digest;
 use fencepost_checker::analysis::Contract;
 use fencepost_checker::finding::Assumptions;
 use fencepost_checker::history::{CheckDepth, RetryPolicy};
+use fencepost_input::shell::Program;
 use fencepost_models::catalogue::RETRIES;
+use fencepost_reports::exit::Exit;
+use fencepost_reports::interval::Interval;
+use fencepost_reports::verdict::Verdict;
 use fencepost_sim::EngineKind;
 use serde::Serialize;
 
@@ -19,16 +23,13 @@ use crate::definition::expectation::{Count, Measure, Party};
 use crate::definition::fault::Template;
 use crate::definition::fault::strike::Strikes;
 use crate::definition::fault::telling::in_words;
+use crate::definition::fence_names::flags_for_json;
 use crate::definition::measurement::Measurement;
 use crate::definition::parameters::{Parameter, Parameters};
 use crate::definition::scenario::{Scenario, fence_name};
-use crate::execution::exit::Exit;
-use crate::execution::interval::Interval;
-use crate::execution::row::{Example, LinearizabilityTally, RowResult, Verdict};
+use crate::execution::row::{Example, LinearizabilityTally, RowResult};
 use crate::execution::runner::Results;
 use crate::output::command_line;
-use crate::syntax::fence_names::flags_for_json;
-use crate::syntax::shell::Program;
 use crate::verdict::judge::{ExpectationSource, Failure};
 use crate::verdict::{Basis, Claim, Verdicts};
 
@@ -66,7 +67,7 @@ struct SeedRange {
 
 /// A row of a scenario.
 #[derive(Debug, Serialize)]
-pub(crate) struct RowDocument {
+pub struct RowDocument {
     lock: &'static str,
     fence: &'static str,
     workload: &'static str,
@@ -202,7 +203,7 @@ fn retry(parameters: &Parameters) -> RetryPolicy {
     policy
 }
 
-pub(crate) fn row_documents(scenario: &Scenario, results: &Results, program: &Program) -> Vec<RowDocument> {
+pub fn row_documents(scenario: &Scenario, results: &Results, program: &Program) -> Vec<RowDocument> {
     let verdicts = Verdicts::of(scenario, results);
     results.rows.iter().map(|row| row_document(scenario, row, verdicts.basis(row.row), program)).collect()
 }

@@ -11,9 +11,12 @@ use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use fencepost_checker::{Digest, jsonl};
+use fencepost_input::diagnostic::ScenarioError;
+use fencepost_input::quantity::Span;
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
+use fencepost_reports::whole_file::Draft;
 use fencepost_sim::fault::Fault;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -24,10 +27,7 @@ use crate::definition::fault::{exactly, valid};
 use crate::definition::scenario::{Row, SEEDS_MAX, Scenario, applies, fence_name};
 use crate::execution::panic;
 use crate::execution::runner::run_seed;
-use crate::file::diagnostic::ScenarioError;
 use crate::output::build::{Build, is_built_in};
-use crate::output::whole_file::Draft;
-use crate::syntax::quantity::Span;
 
 pub use history::{HistoryMismatch, history_of, is_history_of};
 pub use stored::{StoredHistory, StoredHistoryError};

@@ -12,7 +12,7 @@ use fencepost_sim::fault::FaultKind;
 
 /// Returns what the application did, as a clause for the report, if the client is blamed for something that
 /// no lock library can prevent. Returns `None` for any other finding.
-pub(crate) fn application_cause(config: &RunConfig, finding: &Finding) -> Option<&'static str> {
+pub fn application_cause(config: &RunConfig, finding: &Finding) -> Option<&'static str> {
     use ClientBug::{ActedAfterLoss, CheckedTooEarly, DidNotRead, NoCheck, Overstayed, StayedAfterLoss};
     let Blame::ClientBug { bug, .. } = finding.blame else { return None };
     let is_busy = config.faults.iter().any(|fault| fault.what == FaultKind::Busy);

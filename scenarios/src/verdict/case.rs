@@ -17,6 +17,7 @@ use fencepost_models::harness::advice::Hazard;
 use fencepost_models::harness::run::{RunOutput, run_for_notes};
 use fencepost_models::recording::notes::{Note, Notes};
 use fencepost_models::workload::WorkloadInfo;
+use fencepost_reports::verdict::Verdict;
 use fencepost_sim::fault::FaultKind;
 
 use crate::definition::fault::kinds;
@@ -24,7 +25,7 @@ use crate::definition::fault::scene::Scene;
 use crate::definition::scenario::Row;
 use crate::execution::liveness::allowance::startup;
 use crate::execution::nodes;
-use crate::execution::row::{Liveness, Recovery, Verdict};
+use crate::execution::row::{Liveness, Recovery};
 use crate::verdict::attribution::Attribution;
 use crate::verdict::safeguards::Safeguards;
 use crate::verdict::trial::Baseline;
@@ -344,7 +345,7 @@ impl<'a> Case<'a> {
 }
 
 /// See [`Case::is_retaken`].
-pub(crate) fn is_retaken(entries: &[Entry], finding: &Finding) -> bool {
+pub fn is_retaken(entries: &[Entry], finding: &Finding) -> bool {
     let is_renewal = |op| operation_kind(entries, op) == Some(F::Renew);
     let is_retaking = |entry: &Entry| {
         matches!(&entry.event, Event::Grant(tenure)
@@ -355,7 +356,7 @@ pub(crate) fn is_retaken(entries: &[Entry], finding: &Finding) -> bool {
 }
 
 /// See [`Case::is_late_grant`].
-pub(crate) fn is_late_grant(entries: &[Entry], finding: &Finding) -> bool {
+pub fn is_late_grant(entries: &[Entry], finding: &Finding) -> bool {
     let Blame::ClientBug { of, bug: ClientBug::WrongConclusion } = finding.blame else { return false };
     entries.iter().any(|entry| {
         matches!(&entry.event, Event::Ok(op)
@@ -366,7 +367,7 @@ pub(crate) fn is_late_grant(entries: &[Entry], finding: &Finding) -> bool {
 }
 
 /// Returns the kind of an operation, such as an acquire, or `None` if the history lacks its invocation.
-pub(crate) fn operation_kind(entries: &[Entry], op: OpId) -> Option<F> {
+pub fn operation_kind(entries: &[Entry], op: OpId) -> Option<F> {
     entries.iter().find_map(|entry| match &entry.event {
         Event::Invoke(invocation) if invocation.op == op => Some(invocation.f),
         _ => None,

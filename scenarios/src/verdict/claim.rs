@@ -8,11 +8,12 @@ use fencepost_checker::history::{FenceMode, FencePromise};
 use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::resources::fence;
 use fencepost_models::workload::{Harm, WorkloadInfo};
+use fencepost_reports::verdict::Verdict;
 use serde::Serialize;
 
 use crate::definition::expectation::Count;
 use crate::definition::scenario::Row;
-use crate::execution::row::{RowResult, Verdict};
+use crate::execution::row::RowResult;
 
 /// The conclusion about data safety that some evidence supports, ordered from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -31,7 +32,7 @@ pub enum Claim {
 impl Claim {
     /// Returns the claim of a search with this many violations. `is_tested` says whether it could have found
     /// one.
-    pub(crate) fn of_search(violations: usize, is_tested: bool) -> Claim {
+    pub fn of_search(violations: usize, is_tested: bool) -> Claim {
         match violations {
             0 if is_tested => Claim::NoneSeen,
             0 => Claim::NotTested,
@@ -121,7 +122,7 @@ impl Basis {
 /// The observations from which a [`Basis`] follows, whether they come from a scenario's rows or from a
 /// search.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Facts {
+pub struct Facts {
     /// The lock, workload and fence.
     pub row: Row,
     /// The verdict on the final data.
@@ -158,7 +159,7 @@ impl Facts {
 
     /// Classifies the facts. The first matching rule wins, so every reason to distrust correct data comes
     /// before the two that credit a protection.
-    pub(crate) fn basis(self) -> Basis {
+    pub fn basis(self) -> Basis {
         let Row { fence, workload, .. } = self.row;
         match self.data {
             Verdict::Fail => Basis::Corrupted,

@@ -4,12 +4,13 @@
 
 use fencepost_checker::history::FenceMode;
 use fencepost_models::client::lock::LockInfo;
+use fencepost_reports::interval::Interval;
+use fencepost_reports::verdict::Verdict;
 
-use super::proof::Theorem;
-use crate::definition::design::Test;
 use crate::definition::expectation::Count;
-use crate::execution::interval::Interval;
-use crate::execution::row::{RowResult, Verdict};
+use crate::design::Test;
+use crate::design::proof::Theorem;
+use crate::execution::row::RowResult;
 
 /// The results of one lock with and without the overrides of a scenario.
 #[derive(Clone, Debug)]

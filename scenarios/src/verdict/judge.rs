@@ -4,14 +4,15 @@
 //! `--require`. Each one that a row does not meet becomes a [`Failure`]: `lost_debits = 0` against a row that
 //! lost three debits gives the key `lost_debits`, `0` as expected and `3` as found.
 
+use fencepost_reports::exit::Exit;
+use fencepost_reports::interval::Interval;
+
 use crate::definition::expectation::{Check, Comparison, Contract, Measure, Property, Relation, blame_holds};
+use crate::definition::fence_names::fence_label;
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::accepted::Accepted;
-use crate::execution::exit::Exit;
-use crate::execution::interval::Interval;
 use crate::execution::row::{Example, Reading, RowResult};
 use crate::execution::runner::Results;
-use crate::syntax::fence_names::fence_label;
 use crate::verdict::requirement::{Compliance, Limit, Requirement};
 
 /// An expectation or requirement that failed or is undecided.
@@ -202,7 +203,7 @@ impl Failure {
     }
 
     /// Returns `true` if the file expects a count above zero, and the runs fell short of it.
-    pub(crate) fn is_absence(&self) -> bool {
+    pub fn is_absence(&self) -> bool {
         Comparison::parse(&self.expected).is_ok_and(|expected| !expected.holds(0))
     }
 

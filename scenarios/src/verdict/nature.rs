@@ -31,7 +31,7 @@ pub enum Nature {
 }
 
 /// Returns the nature that a finding has in this run.
-pub(crate) fn of_finding(config: &RunConfig, entries: &[Entry], finding: &Finding) -> Nature {
+pub fn of_finding(config: &RunConfig, entries: &[Entry], finding: &Finding) -> Nature {
     let Finding { blame, assumption, older, newer, .. } = *finding;
     match blame {
         // No client can keep its tokens in order on servers whose disks lose acknowledged writes.
@@ -56,7 +56,7 @@ pub(crate) fn of_finding(config: &RunConfig, entries: &[Entry], finding: &Findin
 }
 
 /// Returns the nature that a particular broken guarantee has in this run.
-pub(crate) fn of_promise(config: &RunConfig, entries: &[Entry], promise: Promise) -> Nature {
+pub fn of_promise(config: &RunConfig, entries: &[Entry], promise: Promise) -> Nature {
     let is_excused = matches!(promise, Promise::Tenure | Promise::Truth)
         && late_renewal::explains(config, entries, |_| true);
     if is_excused { Nature::Inherent } else { of_breach(config) }
@@ -67,7 +67,7 @@ pub(crate) fn of_promise(config: &RunConfig, entries: &[Entry], promise: Promise
 /// A service must keep its guarantees whatever happens to its clients, so a breach under such faults alone is
 /// a defect. It is inherent if a fault hits the service itself, or changes the rate of a clock: a client that
 /// times a lease needs a monotonic clock that runs true.
-pub(crate) fn of_breach(config: &RunConfig) -> Nature {
+pub fn of_breach(config: &RunConfig) -> Nature {
     if config.faults.iter().any(|fault| is_in_service(fault) || changes_rate(fault)) {
         Nature::Inherent
     } else {
@@ -76,13 +76,13 @@ pub(crate) fn of_breach(config: &RunConfig) -> Nature {
 }
 
 /// Returns the nature of a livelock. No job can finish if it outlasts a lease that is not renewed.
-pub(crate) fn of_livelock(config: &RunConfig) -> Nature {
+pub fn of_livelock(config: &RunConfig) -> Nature {
     let is_outlasted = config.renew_every().is_none() && *config.work.end() + config.timeout >= config.lease;
     if is_outlasted && has_lease(config.lock) { Nature::Inherent } else { Nature::Defect }
 }
 
 /// Returns `true` if a fault involves no client, neither as its target nor as the other end of a link.
-pub(crate) fn is_in_service(fault: &Fault) -> bool {
+pub fn is_in_service(fault: &Fault) -> bool {
     !is_client(&fault.target) && !fault.what.other().is_some_and(is_client)
 }
 

@@ -2,12 +2,14 @@
 //!
 //! A lock that is never granted loses no data, so a recommendation needs these checks as well as safety.
 
+use fencepost_reports::verdict::Verdict;
+
 use super::has_failed;
 use crate::definition::expectation::{Count, Measure};
-use crate::execution::row::{RowResult, Verdict};
+use crate::execution::row::RowResult;
 
 /// An outage that is long enough to decide against a lock, unless the team states its own limit: 5 minutes.
-pub(super) const LONG_OUTAGE_NS: u64 = 300_000_000_000;
+pub const LONG_OUTAGE_NS: u64 = 300_000_000_000;
 
 /// Returns `true` if an outage lasted for minutes, even if a long lease or a fault accounts for it.
 pub(super) fn has_long_outage(row: &RowResult) -> bool {

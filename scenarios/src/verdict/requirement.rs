@@ -6,14 +6,14 @@
 
 use std::fmt;
 
+use fencepost_input::nearest::did_you_mean;
+use fencepost_reports::interval::Interval;
 use thiserror::Error;
 
 use crate::definition::expectation::{Comparison, Measure, Relation};
 use crate::definition::subject::Subject;
 use crate::execution::accepted::Accepted;
-use crate::execution::interval::Interval;
 use crate::execution::row::{Reading, RowResult};
-use crate::syntax::nearest::did_you_mean;
 
 /// The millionths in one percent, which is the unit in which a rate is written.
 const MILLIONTHS_PER_PERCENT: f64 = 1e4;

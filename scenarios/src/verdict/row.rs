@@ -6,6 +6,7 @@
 //! [`RowResult::inconclusive_reason`] says why.
 
 use fencepost_checker::Finding;
+use fencepost_reports::verdict::Verdict;
 
 use crate::definition::expectation::Count;
 use crate::definition::fault::kinds::precondition;
@@ -15,7 +16,7 @@ use crate::definition::focus::Focus;
 use crate::definition::parameters::Origin;
 use crate::definition::scenario::Scenario;
 use crate::execution::accepted::Accepted;
-use crate::execution::row::{RowResult, Verdict, party_of};
+use crate::execution::row::{RowResult, party_of};
 
 /// The anomalies that corrupt the final ledger.
 const DATA_ANOMALIES: [Count; 3] = [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits];

@@ -2,10 +2,10 @@
 //! lock: one history does not show that a design is safe.
 
 use fencepost_checker::Analysis;
+use fencepost_reports::exit::Exit;
+use fencepost_reports::verdict::Verdict;
 
 use super::Phase;
-use crate::execution::exit::Exit;
-use crate::execution::row::Verdict;
 
 /// The worst thing that one run shows, or else the reason why it shows nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

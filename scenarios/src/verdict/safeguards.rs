@@ -10,12 +10,12 @@ use fencepost_models::catalogue::{self, advice};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::advice::Hazard;
 
-use crate::definition::design::{Design, behind_pooler};
 use crate::definition::parameters::{Parameter, Parameters};
+use crate::design::{Design, behind_pooler};
 
 /// The settings of one lock, as a defence against hazards.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Safeguards<'a> {
+pub struct Safeguards<'a> {
     pub(crate) lock: &'static LockInfo,
     pub(crate) parameters: &'a Parameters,
 }
@@ -59,7 +59,7 @@ impl<'a> Safeguards<'a> {
     }
 
     /// Returns `true` if a setting could prevent the hazard, and does not.
-    pub(crate) fn is_exposed_to(self, hazard: Hazard) -> bool {
+    pub fn is_exposed_to(self, hazard: Hazard) -> bool {
         self.unsafe_settings(hazard).next().is_some()
     }
 
@@ -76,7 +76,7 @@ impl<'a> Safeguards<'a> {
 
 /// The reason why a design's storage can lose acknowledged writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum WriteLoss {
+pub enum WriteLoss {
     /// Its settings leave it exposed to these hazards.
     Settings(Vec<Hazard>),
     /// Its replication is asynchronous, unlike that of this variant of the service.
@@ -88,7 +88,7 @@ pub(crate) enum WriteLoss {
 /// A retry that can apply a write twice. That takes a fault at the very write, which a short hunt rarely
 /// finds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum BlindRetry {
+pub enum BlindRetry {
     /// A restarted client does its job again.
     Job,
     /// A client computes a write again after a timeout.
@@ -97,13 +97,13 @@ pub(crate) enum BlindRetry {
 
 impl Design {
     /// Returns the design's lock with its settings.
-    pub(crate) fn safeguards(&self) -> Safeguards<'_> {
+    pub fn safeguards(&self) -> Safeguards<'_> {
         Safeguards { lock: self.row.lock, parameters: self.parameters() }
     }
 
     /// Returns the reason why the lock's servers can lose acknowledged writes to the data. Returns `None` if
     /// they cannot, or if the data is elsewhere.
-    pub(crate) fn write_loss(&self) -> Option<WriteLoss> {
+    pub fn write_loss(&self) -> Option<WriteLoss> {
         if !self.holds_data() {
             return None;
         }
@@ -128,7 +128,7 @@ impl Design {
     }
 
     /// Returns the retries that this fence may not make harmless.
-    pub(crate) fn blind_retries(&self) -> Vec<BlindRetry> {
+    pub fn blind_retries(&self) -> Vec<BlindRetry> {
         let (config, fence) = (self.scenario.run_config(self.row, 0), self.row.fence);
         let mut retries = Vec::new();
         // An idempotency key makes every repetition harmless.

@@ -10,10 +10,12 @@
 //! The result is a [`Standing`] for each lock and workload, from which reports take their conclusions.
 
 use fencepost_checker::history::FenceMode;
+use fencepost_input::distinct::distinct;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::resources::fence;
 use fencepost_models::workload::WorkloadInfo;
+use fencepost_reports::verdict::Verdict;
 use fencepost_sim::fault::FaultKind;
 
 use super::claim::Facts;
@@ -23,10 +25,9 @@ use crate::definition::expectation::{Count, Party};
 use crate::definition::fault::Template;
 use crate::definition::fault::scene::is_client;
 use crate::definition::scenario::{Row, Scenario};
-use crate::execution::row::{RowResult, Verdict};
+use crate::execution::row::RowResult;
 use crate::execution::runner::Results;
 use crate::file::change::Change;
-use crate::syntax::distinct::distinct;
 
 /// The conclusion from all runs of one lock and workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

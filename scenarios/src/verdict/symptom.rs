@@ -7,11 +7,12 @@ use std::cell::LazyCell;
 use fencepost_checker::Finding;
 use fencepost_checker::finding::FindingKind;
 use fencepost_models::harness::config::RunConfig;
+use fencepost_reports::verdict::Verdict;
 
 use super::Case;
 use crate::definition::expectation::Count;
 use crate::execution::rerun::Rerun;
-use crate::execution::row::{Recovery, Verdict};
+use crate::execution::row::Recovery;
 use mechanism::{Grants, Mechanism};
 
 /// The property by which another run has the same failure.

@@ -9,13 +9,14 @@
 use fencepost_checker::analysis::{Counts, Outage};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::workload::Pace;
+use fencepost_reports::verdict::Verdict;
 use fencepost_sim::fault::Fault;
 
 use super::nature::is_in_service;
 use crate::definition::scenario::Scenario;
 use crate::execution::obstacle::holds_back_client;
 use crate::execution::rerun::Rerun;
-use crate::execution::row::{Liveness, Recovery, SeedResult, Verdict};
+use crate::execution::row::{Liveness, Recovery, SeedResult};
 use crate::file::change::parameter;
 
 /// The property that a change should restore.

@@ -2,7 +2,7 @@
 
 use std::panic::{RefUnwindSafe, UnwindSafe};
 
-use fencepost_scenarios::batch::{matrix, suite};
+use fencepost_review::{matrix, suite};
 use fencepost_scenarios::output::json;
 
 const fn has_auto_traits<T: Send + Sync + Unpin + UnwindSafe + RefUnwindSafe>() {}

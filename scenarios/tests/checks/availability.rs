@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use fencepost_models::catalogue::LOCKS;
 use fencepost_models::harness::run::run;
+use fencepost_reports::exit::Exit;
 use fencepost_scenarios::definition::selection::Selection;
 use fencepost_scenarios::execution::runner::{self, Options, run_scenario};
 use fencepost_scenarios::file::builtin;
 use fencepost_scenarios::verdict::judge;
 use fencepost_scenarios::verdict::requirement::Requirement;
-use fencepost_scenarios::{Exit, Liveness, Recovery, Scenario};
+use fencepost_scenarios::{Liveness, Recovery, Scenario};
 
 use crate::support::run_all;
 

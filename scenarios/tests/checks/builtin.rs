@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use fencepost_input::load::LoadError;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::syntax::load::LoadError;
 use fencepost_scenarios::{Check, fence_name};
 
 #[test]

@@ -3,11 +3,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use fencepost_input::quantity::Span;
 use fencepost_models::catalogue::{LOCKS, WORKLOADS};
 use fencepost_scenarios::Scenario;
 use fencepost_scenarios::definition::fault::scene::Scene;
 use fencepost_scenarios::definition::fault::{kinds, presets};
-use fencepost_scenarios::syntax::quantity::Span;
 
 use crate::support::{failed_expectations, run_all};
 

@@ -1,11 +1,11 @@
 //! The key tables agree with the parser.
 
+use fencepost_input::key::{Absent, Key};
 use fencepost_scenarios::Scenario;
 use fencepost_scenarios::definition::fault::keys::{EVENT_KEYS, POINT_KEYS};
 use fencepost_scenarios::definition::fault::kinds;
 use fencepost_scenarios::definition::keys::per_lock::SETUP;
 use fencepost_scenarios::definition::keys::{FIXED, HEAD, JUDGED, SELECTING};
-use fencepost_scenarios::syntax::key::{Absent, Key};
 
 type File = dyn Fn(&[String]) -> String;
 

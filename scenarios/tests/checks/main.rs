@@ -2,20 +2,26 @@
 
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
+mod advice;
 mod aliases;
+mod answer;
 mod auto_traits;
 mod availability;
 mod broken;
 mod bugs;
 mod builtin;
+mod cluster;
 mod databases;
+mod decoys;
 mod faults;
 mod fences;
 mod idling;
 mod keys;
+mod lessons;
 mod linearizability;
 mod narrow;
 mod overrides;
+mod picture;
 mod published;
 mod quantities;
 mod reading;
@@ -23,6 +29,10 @@ mod reference;
 mod revision;
 mod saved;
 mod setups;
+mod story;
+mod story_causes;
+mod story_odd;
 mod strikes;
+mod summary;
 mod support;
 mod swarm;

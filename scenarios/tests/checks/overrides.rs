@@ -1,9 +1,10 @@
 //! Parameter overrides and the scenario text that they produce.
 
 use fencepost_checker::history::RestartPolicy;
+use fencepost_input::quantity::Span;
 use fencepost_scenarios::definition::parameters::Origin;
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::{Scenario, SetError, Span};
+use fencepost_scenarios::{Scenario, SetError};
 use proptest::prelude::*;
 
 fn gc_pause() -> Scenario {

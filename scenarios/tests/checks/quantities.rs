@@ -1,7 +1,6 @@
 //! Parsing and formatting of quantities.
 
-use fencepost_scenarios::Span;
-use fencepost_scenarios::syntax::quantity::{DURATION_MAX, INTEGER_MAX, Kind, parse, written_duration};
+use fencepost_input::quantity::{DURATION_MAX, INTEGER_MAX, Kind, Span, parse, written_duration};
 use proptest::prelude::*;
 
 const MS: i64 = 1_000_000;

@@ -1,6 +1,7 @@
 //! Parsing of valid files, and robustness against arbitrary input.
 
 use fencepost_checker::history::FenceMode;
+use fencepost_input::quantity::Span;
 use fencepost_models::catalogue::{self, FENCES};
 use fencepost_scenarios::definition::expectation::{
     Comparison, Contract, Count, Party, Property, Relation, blame_holds,
@@ -8,7 +9,7 @@ use fencepost_scenarios::definition::expectation::{
 use fencepost_scenarios::definition::fault::drawn;
 use fencepost_scenarios::definition::parameters::{KNOWN, KnownParameter};
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::{Check, Number, Scenario, Span, applies, fence_name};
+use fencepost_scenarios::{Check, Number, Scenario, applies, fence_name};
 use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
 use proptest::prelude::*;
 

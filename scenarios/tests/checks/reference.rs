@@ -7,11 +7,12 @@ mod schema;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
+use fencepost_reports::exit::Exit;
+use fencepost_scenarios::Scenario;
 use fencepost_scenarios::definition::selection::Selection;
 use fencepost_scenarios::execution::runner::{Options, run_scenario};
 use fencepost_scenarios::file::builtin;
 use fencepost_scenarios::verdict::judge;
-use fencepost_scenarios::{Exit, Scenario};
 use serde_json::Value;
 
 fn docs(name: &str) -> PathBuf {

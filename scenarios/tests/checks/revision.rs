@@ -5,6 +5,7 @@ use std::time::Duration;
 use std::{env, fs};
 
 use fencepost_checker::Digest;
+use fencepost_input::quantity::Kind;
 use fencepost_models::catalogue::{LOCKS, families, libraries};
 use fencepost_models::client::lock::{Family, LockInfo};
 use fencepost_models::harness::config::RunConfig;
@@ -13,7 +14,6 @@ use fencepost_scenarios::Scenario;
 use fencepost_scenarios::definition::parameters::all_known;
 use fencepost_scenarios::execution::runner::run_seed;
 use fencepost_scenarios::output::saved::MODEL_REVISION;
-use fencepost_scenarios::syntax::quantity::Kind;
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 fn fingerprint(runs: impl IntoIterator<Item = RunConfig>) -> String {

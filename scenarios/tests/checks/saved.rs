@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use fencepost_checker::Digest;
+use fencepost_input::quantity::DURATION_MAX;
 use fencepost_scenarios::Scenario;
 use fencepost_scenarios::definition::fault::telling::schedule_in_words;
 use fencepost_scenarios::output::saved::{SavedError, SavedRun};
-use fencepost_scenarios::syntax::quantity::DURATION_MAX;
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 
 const HEAD: &str = "format = 1\ntitle = \"t\"\ndescription = \"s\"\nlocks = [\"redis\"]\nfences = [\"off\"]\n\

@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use fencepost_models::catalogue::{self, LOCKS};
+use fencepost_reports::exit::Exit;
+use fencepost_reports::verdict::Verdict;
 use fencepost_scenarios::definition::selection::{RowFilter, Selection};
 use fencepost_scenarios::execution::runner::{Options, run_scenario};
 use fencepost_scenarios::file::builtin;
 use fencepost_scenarios::verdict::judge;
 use fencepost_scenarios::verdict::requirement::Requirement;
-use fencepost_scenarios::{Exit, Results, Scenario, Verdict};
+use fencepost_scenarios::{Results, Scenario};
 
 const HEAD: &str = "format = 1\ntitle = 't'\ndescription = 's'\nlocks = ['redis', 'raft']\nworkloads = 'ledger'\nfences = 'off'\n\
                     seeds = { default = 2, raft = 3 }\n";
@@ -56,10 +58,7 @@ fn raft_names_the_etcd_lock_everywhere() {
     assert_eq!(scenario.expectations[0].selector.locks, [etcd]);
     for name in ["raft", "raft*"] {
         assert_eq!(Selection::of(&scenario, &only(name)), Selection::of(&scenario, &only("etcd")));
-        assert_eq!(
-            fencepost_scenarios::batch::matrix::parts(&[name.to_owned()], 1).unwrap()[0].scenario.locks,
-            [etcd]
-        );
+        assert_eq!(fencepost_review::matrix::parts(&[name.to_owned()], 1).unwrap()[0].scenario.locks, [etcd]);
     }
     assert!(!scenario.narrowed(&only("redis")).unwrap().contains("raft = 3"));
     let twice = Scenario::parse("t", "t", &HEAD.replace("'redis'", "'etcd'")).unwrap_err();

@@ -1,15 +1,17 @@
 //! A fault that never fires makes a row inconclusive, and one that cannot fire is rejected.
 
 use fencepost_checker::history::Event;
+use fencepost_input::shell::Program;
 use fencepost_models::harness::run::run;
+use fencepost_reports::exit::Exit;
+use fencepost_reports::verdict::Verdict;
 use fencepost_scenarios::definition::fault::strike::can_strike;
 use fencepost_scenarios::definition::selection::{RowFilter, Selection, SelectionError};
 use fencepost_scenarios::file::builtin;
 use fencepost_scenarios::output::json;
-use fencepost_scenarios::syntax::shell::Program;
 use fencepost_scenarios::verdict::judge;
 use fencepost_scenarios::verdict::requirement::Requirement;
-use fencepost_scenarios::{Exit, Scenario, Strikes, Verdict};
+use fencepost_scenarios::{Scenario, Strikes};
 
 use crate::support::run_all;
 

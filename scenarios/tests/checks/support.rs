@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
+use fencepost_reports::exit::Exit;
 use fencepost_scenarios::definition::selection::Selection;
 use fencepost_scenarios::execution::runner::{Options, run_scenario};
 use fencepost_scenarios::file::builtin;
 use fencepost_scenarios::verdict::judge;
-use fencepost_scenarios::{Exit, Results, Scenario};
+use fencepost_scenarios::{Results, Scenario};
 
 /// Runs every row and seed of a scenario.
 pub fn run_all(scenario: &Scenario) -> Results {

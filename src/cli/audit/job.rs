@@ -8,14 +8,13 @@ use std::path::{self, Path};
 
 use anyhow::{anyhow, bail, ensure};
 use clap::Args;
-use fencepost_live::job::{JobAuditor, Operator};
-use fencepost_logs::secrets::{Placeholders, Secrets};
-use fencepost_reports::job::JobCard;
-use fencepost_reports::job::addresses::unwatched;
-use fencepost_scenarios::Exit;
-use fencepost_scenarios::definition::job::{Job, Schedule, Setting};
-use fencepost_scenarios::file::job;
-use fencepost_scenarios::syntax::shell::quoted;
+use fencepost_input::secrets::{Placeholders, Secrets};
+use fencepost_input::shell::quoted;
+use fencepost_job::report::JobCard;
+use fencepost_job::report::addresses::unwatched;
+use fencepost_job::settings::{Job, Schedule, Setting, file};
+use fencepost_job::{JobAuditor, Operator};
+use fencepost_reports::exit::Exit;
 
 use super::progress::Progress;
 use crate::cli::interrupt::{self, INTERRUPTED};
@@ -206,7 +205,7 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
     let redacted_flags = |secrets: &Secrets| {
         let mut placeholders = Placeholders::new(secrets, quoted);
         (
-            job::arguments(flags.file.as_deref(), &settings, |value| placeholders.quote(value)),
+            file::arguments(flags.file.as_deref(), &settings, |value| placeholders.quote(value)),
             placeholders.names(),
         )
     };

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use clap::Args;
+use fencepost_input::quantity::{self, Kind};
 use fencepost_linear::engine::Budget;
 use fencepost_linear::formats;
 use fencepost_linear::judge::MODELS;
 use fencepost_linear::lease::LeaseStart;
 use fencepost_logs::{DecimalMark, Field, Gap, LockNames, Options, Order, TimeSource, Unit};
-use fencepost_scenarios::syntax::quantity::{self, Kind};
 
 use super::require::{self, Requirement};
 use crate::cli::values;

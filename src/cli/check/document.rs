@@ -4,9 +4,9 @@
 use fencepost_linear::judge::{Judgement, Verdict};
 use fencepost_linear::operation::Moment;
 use fencepost_logs::check::report::{skipped, verdict};
+use fencepost_logs::report::{View, recorded};
 use fencepost_logs::skipped::Skipped;
 use fencepost_logs::{Hold, Holders, Report, Status};
-use fencepost_reports::terminal::check::{View, recorded};
 use serde_json::{Map, Value, json};
 
 /// Builds the entry. Unless `has_details`, it holds only the verdicts.

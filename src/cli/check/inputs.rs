@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
-use fencepost_logs::Source;
+use fencepost_input::source::Source;
 use fencepost_scenarios::file::folder;
 
 use crate::cli::input::{name, source};

@@ -9,16 +9,17 @@ use anyhow::ensure;
 use fencepost_checker::history::{self, Entry, Event};
 use fencepost_checker::linearizability::lock_events;
 use fencepost_checker::{Analysis, jsonl};
+use fencepost_input::source::Source;
 use fencepost_linear::event::{F, Kind, Value};
 use fencepost_linear::formats::write_jsonl;
-use fencepost_logs::{Source, Status};
-use fencepost_reports::page::histories::Part;
-use fencepost_reports::terminal::check::native::Native;
-use fencepost_scenarios::Exit;
+use fencepost_logs::Status;
+use fencepost_reports::exit::Exit;
 use fencepost_scenarios::verdict::run::exit_of_history;
 use serde_json::json;
 
 use super::{Checked, Checker, require};
+use crate::cli::check::native::Native;
+use crate::cli::report::page::Part;
 
 /// The schema must be named within this many bytes of the first line.
 const HEADER_BYTES: u64 = 1 << 16;

@@ -7,11 +7,11 @@ use std::ops::RangeInclusive;
 
 use anyhow::Context;
 use fencepost_logs::check::report::fails_on_double_holders;
+use fencepost_logs::report::View;
 use fencepost_logs::{Report, Status};
+use fencepost_reports::exit::Exit;
 use fencepost_reports::numbers::wrapped;
-use fencepost_reports::terminal::check::View;
-use fencepost_reports::terminal::paint::Paint;
-use fencepost_scenarios::Exit;
+use fencepost_reports::paint::Paint;
 use fencepost_scenarios::definition::expectation::{Comparison, Count};
 use serde_json::json;
 

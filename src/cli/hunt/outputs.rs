@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use fencepost_reports::{junit, page, terminal};
-use fencepost_scenarios::Exit;
-use fencepost_scenarios::batch::hunt::Report;
+use fencepost_reports::exit::Exit;
+use fencepost_review::hunt::Report;
+use fencepost_review::hunt::report::{junit, page, text};
 
 use crate::cli::output::{Flag, Outputs};
 use crate::cli::program;
@@ -57,9 +57,9 @@ pub(in crate::cli) fn publish(report: &Report, outputs: &Outputs, screen: &mut S
     let (program, save) = (screen.program.clone(), outputs.save_dir());
     save_findings(report, outputs);
     outputs.write(Flag::Json, screen, || report.text());
-    outputs.try_write(Flag::Junit, screen, || junit::hunt::junit(report));
-    outputs.write(Flag::Report, screen, || page::hunt::page(report, save, &program::shared()));
+    outputs.try_write(Flag::Junit, screen, || junit::junit(report));
+    outputs.write(Flag::Report, screen, || page::page(report, save, &program::shared()));
     outputs.finish(report.exit(), screen, |screen| {
-        terminal::hunt::text(report, save, &program, screen.width, screen.colour)
+        text::text(report, save, &program, screen.width, screen.colour)
     })
 }

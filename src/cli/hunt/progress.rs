@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use fencepost_reports::numbers::grouped;
-use fencepost_reports::terminal;
-use fencepost_scenarios::batch::hunt::{Budget, Report};
+use fencepost_review::hunt::report::text;
+use fencepost_review::hunt::{Budget, Report};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 use crate::cli::screen::Screen;
@@ -33,7 +33,7 @@ impl Progress {
 
     /// Prints each new finding, and updates the bar or prints a progress line if one is due.
     pub(super) fn show(&mut self, report: &Report, screen: &Screen) {
-        for line in report.findings.iter().map(|finding| terminal::hunt::found(finding, screen.width)) {
+        for line in report.findings.iter().map(|finding| text::found(finding, screen.width)) {
             if !self.announced.contains(&line) {
                 self.bar.suspend(|| screen.note(&line));
                 self.announced.push(line);

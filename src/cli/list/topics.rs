@@ -2,8 +2,9 @@
 //! libraries, fences, faults and parameters.
 
 use clap::ValueEnum;
-use fencepost_live::Plan;
-use fencepost_live::adapter::names::{adapter_for, adapters};
+use fencepost_audit::Plan;
+use fencepost_audit::adapter::names::{adapter_for, adapters};
+use fencepost_input::key::{Absent, Key, Value};
 use fencepost_models::base::aims::CLIENTS;
 use fencepost_models::catalogue::library::Notation;
 use fencepost_models::catalogue::{self, ALIASES, FENCES, WORKLOADS};
@@ -13,9 +14,8 @@ use fencepost_scenarios::definition::client;
 use fencepost_scenarios::definition::fault::kinds::{self, CAUSES, End, FaultKindInfo, SHAPES};
 use fencepost_scenarios::definition::fault::presets;
 use fencepost_scenarios::definition::fault::scene::{PARTS, Scene, shown};
+use fencepost_scenarios::definition::fence_names::fence_label;
 use fencepost_scenarios::definition::parameters::{KnownParameter, all_known};
-use fencepost_scenarios::syntax::fence_names::fence_label;
-use fencepost_scenarios::syntax::key::{Absent, Key, Value};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Topic {

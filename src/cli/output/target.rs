@@ -8,8 +8,8 @@ use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{bail, ensure};
-use fencepost_scenarios::output::whole_file;
-use fencepost_scenarios::syntax::escape;
+use fencepost_input::escape;
+use fencepost_reports::whole_file;
 
 use crate::cli::screen::Screen;
 

@@ -3,13 +3,13 @@
 //! The other flags, such as `--fence` and `--set`, apply to every design, and override the values of a file.
 
 use anyhow::{anyhow, bail};
+use fencepost_input::load::LoadError;
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::LockInfo;
-use fencepost_scenarios::batch::review::Design;
-use fencepost_scenarios::batch::review::design::default_workload;
 use fencepost_scenarios::definition::selection::RowFilter;
+use fencepost_scenarios::design::Design;
+use fencepost_scenarios::design::request::default_workload;
 use fencepost_scenarios::file::own_names::settings_for;
-use fencepost_scenarios::syntax::load::LoadError;
 use fencepost_scenarios::{Scenario, SetError};
 
 use super::Arguments;

@@ -8,13 +8,14 @@ use std::path::PathBuf;
 
 use anyhow::{bail, ensure};
 use clap::Args;
-use fencepost_reports::incident::{IncidentReport, Prompt};
 use fencepost_reports::numbers::counted;
-use fencepost_scenarios::batch::incident::Diagnosis;
-use fencepost_scenarios::batch::incident::shortlist::Replies;
-use fencepost_scenarios::batch::review::{Design, ReviewError};
-use fencepost_scenarios::definition::incident::{Incident, Symptom};
+use fencepost_review::review::ReviewError;
+use fencepost_review::symptom::Diagnosis;
+use fencepost_review::symptom::report::{IncidentReport, Prompt};
+use fencepost_review::symptom::shortlist::Replies;
+use fencepost_scenarios::design::Design;
 use fencepost_scenarios::failure::Failure;
+use fencepost_scenarios::failure::incident::{Incident, Symptom};
 use fencepost_scenarios::failure::question::{Answer, Question};
 
 use super::{Arguments, pauses};
@@ -194,7 +195,7 @@ pub(super) fn run(
         interrupt::listen()?;
     }
     let (program, library) = (screen.program.clone(), design.row().lock.client_name());
-    let adapter = fencepost_live::adapter::names::adapter_for(library);
+    let adapter = fencepost_audit::adapter::names::adapter_for(library);
     let mut diagnosis = simulate(design, with_replies(incident, &replies), threads, screen)?;
     let mut has_shown_recovery = false;
     let report = loop {

@@ -4,13 +4,14 @@ use std::path::PathBuf;
 
 use anyhow::{Context, bail, ensure};
 use clap::Args;
+use fencepost_input::quantity::{self, Kind};
 use fencepost_logs::Unit;
 use fencepost_logs::pauses::Pauses;
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_reports::numbers::long_time;
-use fencepost_reports::review::Usage;
-use fencepost_scenarios::batch::review::{Design, leases_for};
-use fencepost_scenarios::syntax::quantity::{self, Kind};
+use fencepost_review::review::leases_for;
+use fencepost_review::review::report::Usage;
+use fencepost_scenarios::design::Design;
 
 use crate::cli::input;
 use crate::cli::screen::Screen;

@@ -1,19 +1,17 @@
 //! Validates `--json` output against the schemas in `docs/schemas/`.
 
-#[path = "../../../reports/tests/checks/audit/samples.rs"]
+#[path = "../../../audit/tests/checks/audit/samples.rs"]
 mod audits;
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use fencepost_reports::job::JobCard;
-use fencepost_scenarios::definition::job::Condition;
-use fencepost_scenarios::verdict::fix::{Anomaly, Cycle};
-use fencepost_scenarios::verdict::job::{
-    ConditionResult, Event, EventKind, Finding, Harm, JobAudit, Mistake, Obstacle,
-};
-use fencepost_scenarios::verdict::status::Status;
+use fencepost_job::report::JobCard;
+use fencepost_job::result::fix::{Anomaly, Cycle};
+use fencepost_job::result::{ConditionResult, Event, EventKind, Finding, Harm, JobAudit, Mistake, Obstacle};
+use fencepost_job::settings::Condition;
+use fencepost_reports::status::Status;
 use serde_json::{Value, json};
 
 use crate::support::schema::{assert_described, errors, published, read_from_docs, scenario_schema};
@@ -66,7 +64,7 @@ fn the_audit_schema_describes_every_kind_of_result() {
     interrupted.interrupted = true;
     (serverless.server, serverless.behaviour) = Default::default();
     for (audit, code) in [(audits::broken(), 1), (interrupted, 130), (serverless, 0)] {
-        let document: Value = serde_json::from_str(&fencepost_reports::audit::json(&audit)).unwrap();
+        let document: Value = serde_json::from_str(&fencepost_audit::library::report::json(&audit)).unwrap();
         assert_eq!(document["exit_code"], code);
         assert_described(&schema, document, "/trace/0");
     }

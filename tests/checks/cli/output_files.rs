@@ -472,7 +472,7 @@ fn outputs_without_a_checksum_are_recognised() {
         include_str!("../../released/7fe7864/hunt-1.json"),
     );
     let command = "review --lock redis --symptom two-holders --markdown";
-    let audit = include_str!("../../../reports/tests/checks/snapshots/checks__audit__audit_markdown.snap");
+    let audit = include_str!("../../../audit/tests/checks/snapshots/checks__audit__audit_markdown.snap");
     assert_replaced(&dir, command, "a.md", &audit[audit.find("## ").unwrap()..]);
     assert_replaced(&dir, command, "a.md", &run_in(&dir, &format!("{command} -")).stdout);
 }

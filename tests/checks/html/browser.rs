@@ -141,7 +141,7 @@ fn browser_lessons_are_answered_and_played_one_per_screen() {
     let browser = browser();
     let page = written(&["teach"], "lessons.html");
     browser.open(&page, "");
-    for lesson in fencepost_reports::lesson::COURSE {
+    for lesson in fencepost_scenarios::lesson::COURSE {
         assert_eq!(browser.visible("h1"), [lesson.title]);
         assert!(browser.visible(".outcome, .takeaway, .choice p").is_empty(), "{}", lesson.name);
         browser.click(&format!("#{} .right summary", lesson.name));

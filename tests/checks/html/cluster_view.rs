@@ -8,12 +8,12 @@ use fencepost_checker::{Chronicle, analyse};
 use fencepost_models::catalogue;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
-use fencepost_reports::cluster;
-use fencepost_reports::page::{parts, stage};
-use fencepost_reports::story::Story;
+use fencepost_reports::page::parts;
 use fencepost_scenarios::Row;
 use fencepost_scenarios::definition::selection::{RowFilter, Selection};
 use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::page::stage;
+use fencepost_scenarios::story::{Story, cluster};
 use serde_json::{Value, json};
 
 use crate::html::browser::{ENTER, HOME, RIGHT, written};

@@ -3,9 +3,10 @@
 use fencepost_checker::finding::Party;
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::DataPlacement;
+use fencepost_review::matrix::plan::covers;
+use fencepost_review::matrix::{Cell, Fit};
 use fencepost_scenarios::Row;
-use fencepost_scenarios::batch::matrix::plan::covers;
-use fencepost_scenarios::batch::matrix::{Cell, FAMILIES, Fit};
+use fencepost_scenarios::definition::fault::families::FAMILIES;
 use fencepost_scenarios::execution::runner::run_seed;
 use fencepost_scenarios::file::builtin;
 use serde_json::Value;

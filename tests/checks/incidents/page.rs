@@ -5,9 +5,9 @@
 use std::fmt::Write;
 use std::{env, fs};
 
-use fencepost_scenarios::batch::review::Design;
-use fencepost_scenarios::definition::incident::{Incident, Symptom};
+use fencepost_scenarios::design::Design;
 use fencepost_scenarios::failure::Failure;
+use fencepost_scenarios::failure::incident::{Incident, Symptom};
 use fencepost_scenarios::failure::question::{Answer, Question};
 use fencepost_scenarios::failure::wording::Context;
 

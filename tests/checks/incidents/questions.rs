@@ -3,13 +3,13 @@
 use std::process::Command;
 
 use fencepost_models::catalogue;
-use fencepost_scenarios::batch::incident::Diagnosis;
-use fencepost_scenarios::batch::incident::shortlist::{Replies, Shortlist};
-use fencepost_scenarios::batch::review::Design;
-use fencepost_scenarios::batch::review::design::default_workload;
-use fencepost_scenarios::definition::incident::Incident;
+use fencepost_review::symptom::Diagnosis;
+use fencepost_review::symptom::shortlist::{Replies, Shortlist};
 use fencepost_scenarios::definition::selection::RowFilter;
+use fencepost_scenarios::design::Design;
+use fencepost_scenarios::design::request::default_workload;
 use fencepost_scenarios::execution::runner::Options;
+use fencepost_scenarios::failure::incident::Incident;
 use fencepost_scenarios::failure::question::{Answer, Question};
 
 use super::{diagnosis, names, review, unwrapped};

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_scenarios::verdict::audit::{Audit, Check, CheckResult, Severity};
-use fencepost_scenarios::verdict::status::Status;
+use fencepost_audit::library::result::{Audit, CheckResult};
+use fencepost_reports::status::Status;
+use fencepost_scenarios::failure::checks::{Check, Severity};
 use serde_json::Value;
 
 use crate::support::schema::{assert_described, published};
@@ -31,7 +32,7 @@ fn cards() -> Vec<Value> {
             })
             .map(|check| CheckResult::new(*check, Status::Failed, String::new()))
             .collect();
-        serde_json::from_str(&fencepost_reports::audit::json(&audit)).unwrap()
+        serde_json::from_str(&fencepost_audit::library::report::json(&audit)).unwrap()
     };
     stored.lines().map(card).collect()
 }
@@ -74,7 +75,7 @@ fn the_page_classifies_each_stored_failure_as_its_card_does() {
 
 #[test]
 fn readme_and_the_page_count_bugs_limits_and_projects() {
-    let known: toml::Table = include_str!("../../../reports/src/audit/known.toml").parse().unwrap();
+    let known: toml::Table = include_str!("../../../audit/src/library/report/known.toml").parse().unwrap();
     let projects = |cards: &[&Value]| {
         let project = |card: &&Value| {
             let (product, _version) = card["library"].as_str().unwrap().rsplit_once(' ').unwrap();

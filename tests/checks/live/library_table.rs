@@ -4,14 +4,14 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use fencepost_audit::adapter::SHIPPED;
+use fencepost_audit::adapter::names::adapters;
 use fencepost_checker::history::{CheckDepth, FenceMode};
-use fencepost_live::adapter::SHIPPED;
-use fencepost_live::adapter::names::adapters;
 use fencepost_models::base::policy::{OwnerScope, Reconnect, Resends, Timeout};
 use fencepost_models::catalogue::{self, Library, WORKLOADS, behaviour};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_scenarios::Row;
-use fencepost_scenarios::batch::review::Design;
+use fencepost_scenarios::design::Design;
 use serde_json::{Value, json};
 
 #[test]

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use fencepost_scenarios::verdict::audit::Check;
+use fencepost_scenarios::failure::checks::Check;
 use serde_json::Value;
 
 use super::{Sandbox, assert_says};
@@ -100,7 +100,7 @@ fn named<'a>(card: &'a Value, status: &str, with_cautions: bool) -> Vec<&'a str>
 /// Returns the JSON of an audit, whose exit code must follow from the checks that are `expected` to fail.
 #[track_caller]
 fn assert_audit(sandbox: &Sandbox, command: Command, expected: &[&str]) -> Value {
-    use fencepost_scenarios::verdict::audit::Severity::{Availability, Safety};
+    use fencepost_scenarios::failure::checks::Severity::{Availability, Safety};
     let severity = |name: &&str| Check::named(name).unwrap().severity();
     let code = match expected.iter().map(severity).min() {
         Some(Safety) => 1,

@@ -1,6 +1,6 @@
 //! Requests that end before any process starts.
 
-use fencepost_live::{Plan, Subject};
+use fencepost_audit::{Plan, Subject};
 use fencepost_scenarios::definition::selection::RowFilter;
 use fencepost_scenarios::file::builtin;
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::{Command, Stdio};
 
-use fencepost_scenarios::batch::review::Design;
+use fencepost_scenarios::design::Design;
 use serde_json::Value;
 
 use super::{Sandbox, assert_says, eventually};

@@ -50,7 +50,7 @@ fn real_pauses_break_every_shipped_library_without_root() {
     ];
     let sandbox = Sandbox::new("unprivileged");
     fs::copy(env!("CARGO_BIN_EXE_fencepost"), sandbox.path("fencepost")).unwrap();
-    for library in fencepost_live::adapter::SHIPPED.iter().map(|adapter| adapter.name) {
+    for library in fencepost_audit::adapter::SHIPPED.iter().map(|adapter| adapter.name) {
         let mut command = Command::new(sandbox.path("fencepost"));
         command.args(PAUSE.split(' ')).args(["--library", library]).current_dir(&sandbox.0);
         command.env("TMPDIR", sandbox.path("tmp")).env("HOME", &sandbox.0);

@@ -1,7 +1,8 @@
 //! Reading pauses from real collector logs and from lists.
 
+use fencepost_input::source::Source;
+use fencepost_logs::Unit;
 use fencepost_logs::pauses::Pauses;
-use fencepost_logs::{Source, Unit};
 
 const MS: i64 = 1_000_000;
 

@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::Path;
 
-use fencepost_reports::junit::whole_junit;
-use fencepost_scenarios::batch::review::Design;
-use fencepost_scenarios::batch::suite::{DesignOutcome, Report};
-use fencepost_scenarios::syntax::shell::Program;
+use fencepost_input::shell::Program;
+use fencepost_review::suite::report::junit::whole_junit;
+use fencepost_review::suite::{DesignOutcome, Report};
+use fencepost_scenarios::design::Design;
 use serde_json::{Value, json};
 
 use super::{text, words};

@@ -1,11 +1,12 @@
 //! The exhaustive search in a review, and its agreement with the runs.
 
 use fencepost_models::catalogue;
-use fencepost_reports::review::advice;
-use fencepost_scenarios::batch::review::{Design, Review};
+use fencepost_review::review::Review;
+use fencepost_review::review::report::advice;
 use fencepost_scenarios::definition::selection::RowFilter;
+use fencepost_scenarios::design::Design;
+use fencepost_scenarios::design::proof::Proof;
 use fencepost_scenarios::execution::runner::Options;
-use fencepost_scenarios::verdict::proof::Proof;
 
 use super::words;
 use crate::support::review::Stage;

@@ -1,10 +1,8 @@
 //! The conclusions that an experienced reviewer would draw.
 
-use fencepost_scenarios::Exit;
-use fencepost_scenarios::batch::review::{
-    Advantage, Condition, Defect, Failure, Outcome, Review, ranked, recommended,
-};
-use fencepost_scenarios::definition::storage::Storage;
+use fencepost_reports::exit::Exit;
+use fencepost_reports::storage::Storage;
+use fencepost_review::review::{Advantage, Condition, Defect, Failure, Outcome, Review, ranked, recommended};
 use fencepost_scenarios::execution::runner::Options;
 use fencepost_scenarios::verdict::Claim;
 use serde_json::json;

@@ -1,7 +1,6 @@
 //! Lease sizing, against closed forms that the implementation does not use.
 
-use fencepost_scenarios::batch::review::Exposure;
-use fencepost_scenarios::batch::review::size_lease;
+use fencepost_review::review::{Exposure, size_lease};
 use fencepost_scenarios::execution::runner::Options;
 
 use super::{design, run, text, words};

@@ -6,8 +6,8 @@ use std::fs;
 use fencepost_models::catalogue;
 use fencepost_models::resources::fence;
 use fencepost_scenarios::definition::fault::kinds;
+use fencepost_scenarios::definition::fence_names::label_of_fence;
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::syntax::fence_names::label_of_fence;
 use serde_json::Value;
 
 use crate::support::{Ran, fencepost, scratch};

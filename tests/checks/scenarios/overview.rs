@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::fs;
 
+use fencepost_input::shell::Program;
 use fencepost_scenarios::file::builtin;
 use fencepost_scenarios::output::command_line;
-use fencepost_scenarios::syntax::shell::Program;
 use serde_json::Value;
 
 use crate::support::{Ran, fencepost, scratch};

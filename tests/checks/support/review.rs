@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
 
-use fencepost_reports::review::{Summary, advice};
-use fencepost_reports::terminal;
-pub use fencepost_scenarios::batch::review::Stage;
-use fencepost_scenarios::batch::review::{Design, Review, exit};
+use fencepost_input::shell::Program;
+pub use fencepost_review::review::Stage;
+use fencepost_review::review::report::{Summary, advice, text};
+use fencepost_review::review::{Review, exit};
+use fencepost_scenarios::design::Design;
 use fencepost_scenarios::execution::runner::Options;
-use fencepost_scenarios::syntax::shell::Program;
 use serde_json::Value;
 
 use super::{Ran, fencepost, scratch};
@@ -53,6 +53,6 @@ fn in_part(stage: Stage, flags: &[&str]) -> (Ran, Value) {
     let reviews = [Review::up_to(stage, &design, advice, &Options::default()).unwrap()];
     let (program, exit) = (Program::cargo_run(), exit(&reviews));
     let summary = Summary::new(&reviews, None, &program).unwrap();
-    let stdout = terminal::review::text(&summary, 80, false);
+    let stdout = text::text(&summary, 80, false);
     (Ran { code: exit.code().into(), stdout, ..printed }, serde_json::from_str(&summary.json(exit)).unwrap())
 }

@@ -8,9 +8,9 @@
 use std::ops::Range;
 
 use chrono::{Month, NaiveDate};
+use fencepost_input::pattern::pattern;
 
 use crate::labels::YEARLESS_YEAR;
-use crate::pattern::pattern;
 
 /// Number of bytes before a time of day in which its date is sought. It must exceed the longest date, such as
 /// `September 30th, 2025, at `.
@@ -18,19 +18,19 @@ const DATE_BYTES_MAX: usize = 48;
 
 /// A timestamp in a text. Its parts are spelt as [`stamp`](super::stamp) expects them.
 #[derive(Debug)]
-pub(in crate::read) struct Found {
+pub(crate) struct Found {
     /// The bytes of the whole timestamp.
-    pub(in crate::read) span: Range<usize>,
+    pub(crate) span: Range<usize>,
     /// `2025-03-04`, or `Mar 4` if it has no year.
-    pub(in crate::read) date: Option<String>,
+    pub(crate) date: Option<String>,
     /// The time of day, on the 24-hour clock.
     clock: String,
-    pub(in crate::read) zone: Option<String>,
+    pub(crate) zone: Option<String>,
 }
 
 impl Found {
     /// Returns the timestamp in its normalised spelling.
-    pub(in crate::read) fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         [self.date.as_deref(), Some(&self.clock), self.zone.as_deref()]
             .into_iter()
             .flatten()
@@ -49,7 +49,7 @@ struct Date {
 }
 
 /// Returns the first timestamp that has a time of day.
-pub(in crate::read) fn find(text: &str) -> Option<Found> {
+pub(crate) fn find(text: &str) -> Option<Found> {
     // Three or more numbers between colons. Taking the whole run keeps a part of a longer one from passing
     // for a time.
     let mut runs = pattern!(r"[0-9]+(?::[0-9]+){2,}").find_iter(text);
@@ -128,7 +128,7 @@ fn zone_after(text: &str, at: usize) -> (Option<String>, usize) {
 
 /// Returns `true` for the name or the offset of a time zone: `+01:00`, `UTC+1`, `CEST` or `Europe/Paris`.
 /// Only common abbreviations are listed, because any word in capitals may follow a time.
-pub(in crate::read) fn is_zone(text: &str) -> bool {
+pub(crate) fn is_zone(text: &str) -> bool {
     pattern!(
         r"^(?:[+-][01][0-9]:[034][05]|(?:UTC|GMT)(?:[+-][0-9:]+)?",
         r"|(?:[A-Z]|[ACEMW]E|A[CKW]|NZ|SA)[SD]T|[CEMW]ET|MSK|HKT|SGT|BRT|ICT|PHT|PKT|WIB",
@@ -179,7 +179,7 @@ fn date_before(text: &str) -> Option<Date> {
 
 /// Returns `true` for a word that could be a date, or a part of one that changes from day to day:
 /// `04/03/2025`, `03-04`, `Mar/04`, `20250304` or `Tuesday`.
-pub(in crate::read) fn may_be_date(word: &str) -> bool {
+pub(crate) fn may_be_date(word: &str) -> bool {
     pattern!(
         r"^(?:[0-9]{1,4}[-/._]\w{1,9}[-/._][0-9]{1,4}|[0-3]?[0-9][-/](?:[0-3]?[0-9]|[A-Za-z]{3})|[A-Za-z]{3}/[0-3][0-9]",
         r"|20[0-9]{2}[01][0-9][0-3][0-9]|(?:Mon|Tues?|Wed(?:nes)?|Thu(?:rs)?|Fri|Sat(?:ur)?|Sun)(?:day)?)$"

@@ -18,6 +18,8 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io::{Cursor, Read};
 
+use fencepost_input::pattern::pattern;
+use fencepost_input::source::Input;
 use fencepost_linear::formats::{MAX_RECORD_BYTES, Problem};
 use regex::Captures;
 
@@ -25,12 +27,10 @@ use super::line::MESSAGE_KEYS;
 use crate::assumptions::Assumptions;
 use crate::error::Error;
 use crate::options::Field;
-use crate::pattern::pattern;
 use crate::read::datum::{Datum, leaves, lookup};
 use crate::read::lines::lines;
 use crate::read::meaning::{Meaning, Part, is_level};
 use crate::read::phrase::suggests_operation;
-use crate::read::source::Input;
 use crate::read::{CONTINUE, Flow, HEADER_ROWS, STOP, json};
 
 /// A line as its program wrote it, and what the framing says about it.

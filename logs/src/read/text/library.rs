@@ -13,6 +13,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use fencepost_input::pattern::pattern;
+use fencepost_input::source::Source;
+
 use super::election::{Ends, Entry, Kind, Step, kind_of};
 use super::frame::{Frame, unwrap};
 use super::line::Line;
@@ -20,10 +23,8 @@ use super::{Annotated, Fields, Reading, UNRELATED, monitor};
 use crate::assumptions::Assumptions;
 use crate::error::Result;
 use crate::options::{Options, TimeSource};
-use crate::pattern::pattern;
 use crate::read::datum::{Datum, lookup};
 use crate::read::meaning::{Part, is_level, is_requested};
-use crate::read::source::Source;
 use crate::read::{CONTINUE, LAG_NS, STOP};
 
 /// Software whose own log shows when its clients hold a lock.

@@ -15,10 +15,11 @@
 
 use std::borrow::Cow;
 
+use fencepost_input::pattern::pattern;
+
 use super::frame::{Frame, TABLE};
 use super::{Annotated, Fields, unused};
 use crate::options::{Field, Options, TimeSource};
-use crate::pattern::pattern;
 use crate::read::datum::{Annotations, Datum, flattened, leaves, lookup};
 use crate::read::json;
 use crate::read::meaning::{Meaning, Part, is_level, is_requested};
@@ -28,7 +29,7 @@ use crate::read::stamp::{Scale, formatted, stamp};
 use crate::read::time::{magnitude, repeats_an_hour};
 
 /// The names under which JSON loggers write the message. Logback's `message` is only the template.
-pub(in crate::read) const MESSAGE_KEYS: [&str; 7] =
+pub(crate) const MESSAGE_KEYS: [&str; 7] =
     ["formattedMessage", "msg", "message", "log", "MESSAGE", "textPayload", "Message"];
 
 /// The kinds of timestamp, from the most complete to the least.

@@ -17,6 +17,8 @@ mod hashes;
 mod keys;
 mod suspects;
 
+use fencepost_input::source::Input;
+
 use super::frame::unwrap;
 use super::{Fields, Locks, UNRELATED};
 use crate::assumptions::Assumptions;
@@ -26,7 +28,6 @@ use crate::read::datum::{Annotations, Datum};
 use crate::read::format::Sink;
 use crate::read::mention::Mention;
 use crate::read::phrase::mentions;
-use crate::read::source::Input;
 use crate::read::{CONTINUE, Flow, STOP};
 use hashes::Hashes;
 use keys::Keys;

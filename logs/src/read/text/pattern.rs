@@ -14,6 +14,7 @@
 
 use std::collections::BTreeMap;
 
+use fencepost_input::pattern::pattern;
 use regex::{Captures, Regex};
 
 use super::frame::Frame;
@@ -24,7 +25,6 @@ use super::{Annotated, Fields, LOCKS_MAX, Locks, Reading, is_positional, unused}
 use crate::assumptions::{Assumptions, quoted};
 use crate::error::{Error, Result};
 use crate::options::{Field, Options};
-use crate::pattern::pattern;
 use crate::read::datum::{Datum, summary};
 use crate::read::meaning::{Meaning, Part, is_known, is_requested};
 use crate::read::phrase::{is_denied, suggests_operation};

@@ -14,9 +14,9 @@
 //! The sentences come without the lock's name, because a lock called `queue` or `cleanup` would match the
 //! word lists.
 
+use fencepost_input::pattern::pattern;
 use fencepost_linear::event::F;
 
-use crate::pattern::pattern;
 use crate::read::phrase::{
     ATTEMPTS, FAILURE, NOUNS, Phrase, UNKNOWN, VERBS, is_denied, suggests_operation, takes_over, words,
 };

@@ -4,10 +4,10 @@
 //! it. The search errs towards keeping a line, because one that it skips is never looked at again.
 
 use aho_corasick::AhoCorasick;
+use fencepost_input::pattern::pattern;
 
 use super::Locks;
 use super::frame::Frame;
-use crate::pattern::pattern;
 
 /// A search for the words by which a line that no pattern matches can still matter.
 pub(super) struct Sieve {

@@ -4,15 +4,15 @@
 //! `\b(?<acquire>Acquired)\W+lock\W+(?<lock>[\w/.:-]*\w)`. Users paste the suggestion, so it captures a word
 //! as the lock only if the message marks it as a name.
 
+use fencepost_input::pattern::pattern;
+use fencepost_input::source::Source;
 use regex::Match;
 
 use super::frame::unwrap;
 use super::line::Line;
 use crate::assumptions::{Assumptions, quoted};
 use crate::error::Error;
-use crate::pattern::pattern;
 use crate::read::phrase::suggests_operation;
-use crate::read::source::Source;
 use crate::read::{CONTINUE, STOP};
 
 const GRANTS: [&str; 6] = ["acquired", "obtained", "locked", "granted", "got", "took"];

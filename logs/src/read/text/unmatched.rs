@@ -16,12 +16,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use fencepost_input::pattern::pattern;
+
 use super::line::Line;
 use super::rival::{Rival, defies_refusal, is_attempt};
 use super::{Fields, Locks, Reading, UNRELATED};
 use crate::assumptions::Assumptions;
 use crate::options::Options;
-use crate::pattern::pattern;
 use crate::read::datum::{Datum, lookup, summary};
 use crate::read::meaning::is_level;
 use crate::read::mention::{Mention, has_noun};

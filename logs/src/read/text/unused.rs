@@ -5,7 +5,8 @@
 //! `word2=t1`, `after1=lock`, `after2=x` and `pod=a`. `line` attaches them to the record, and `unmapped`
 //! examines them.
 
-use crate::pattern::pattern;
+use fencepost_input::pattern::pattern;
+
 use crate::read::meaning::is_level;
 use crate::read::stamp::find::{Found, find, is_zone, may_be_date};
 

@@ -7,7 +7,7 @@
 //! - It uses several connections instead of several streams on one connection.
 
 mod access;
-pub(super) mod mutex;
+pub(crate) mod mutex;
 mod session;
 mod variants;
 

@@ -18,13 +18,13 @@
 //! `client/variants.rs` lists other real-world clients, most of which have a bug.
 
 mod access;
-pub(super) mod any;
+pub(crate) mod any;
 mod departures;
 mod getset;
 mod polling;
 mod reentrant;
 mod setnx;
-pub(super) mod variants;
+pub(crate) mod variants;
 
 use std::ops::RangeInclusive;
 use std::rc::Rc;

@@ -21,7 +21,7 @@ mod detection;
 mod election;
 pub(crate) mod migration;
 mod process;
-pub(super) mod routing;
+pub(crate) mod routing;
 
 use std::cell::Cell;
 use std::rc::Rc;

@@ -16,7 +16,7 @@
 //! Not modelled: size-triggered AOF rewrites, and RDB combined with AOF.
 
 mod aof;
-pub(super) mod log;
+pub(crate) mod log;
 mod rdb;
 
 use std::cell::RefCell;

@@ -22,7 +22,7 @@
 //! `redlock/libraries.rs` lists the deviations of real libraries.
 
 mod libraries;
-pub(super) mod servers;
+pub(crate) mod servers;
 
 use std::cell::Cell;
 use std::ops::RangeInclusive;

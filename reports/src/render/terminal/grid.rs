@@ -4,8 +4,8 @@
 //! titles of the groups of columns, and the following ones have the titles of the columns.
 
 use crate::document::{Column, Grid};
+use crate::paint::Paint;
 use crate::signal::Label;
-use crate::terminal::paint::Paint;
 
 /// The numeric columns, as lines of equal visible width.
 struct Numbers {

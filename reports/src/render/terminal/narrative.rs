@@ -4,8 +4,8 @@ use textwrap::core::display_width;
 use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 
 use crate::document::step::{Emphasis, Step};
-use crate::story::wording::instant;
-use crate::terminal::paint::Paint;
+use crate::paint::Paint;
+use crate::wording::instant;
 
 /// The minimum terminal width at which notes get their own column.
 const WIDE: usize = 110;

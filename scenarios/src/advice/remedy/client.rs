@@ -11,6 +11,8 @@ use fencepost_checker::history::{
     CheckDepth, EndCause, Event, F, FenceMode, Hold, RestartPolicy, RetryPolicy, Worker, WorkerId,
 };
 use fencepost_checker::{Chronicle, Finding};
+use fencepost_input::cron;
+use fencepost_input::quantity::nanos;
 use fencepost_models::base::policy::OwnerScope;
 use fencepost_models::catalogue;
 use fencepost_models::catalogue::roles::NodeRole;
@@ -24,8 +26,6 @@ use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
 use crate::advice::safeguards::no_idle_limit;
 use crate::execution::liveness::allowance::timer;
 use crate::file::change::Change;
-use crate::syntax::cron;
-use crate::syntax::quantity::nanos;
 use crate::verdict::Case;
 
 /// The fences that prevent a lost update by a stale holder.

@@ -17,6 +17,7 @@ use fencepost_checker::Chronicle;
 use fencepost_checker::analysis::Outage;
 use fencepost_checker::chronicle::GrantFate;
 use fencepost_checker::history::{CeaseReason, Event, F, FenceMode, Nemesis, NodeId};
+use fencepost_input::quantity::{Kind, nanos, written_duration};
 use fencepost_models::base::policy::Timeout;
 use fencepost_models::catalogue::behaviour::RENEW_EVERY;
 use fencepost_models::harness::advice::Hazard;
@@ -28,7 +29,6 @@ use crate::definition::fault::scene::is_client;
 use crate::execution::liveness::allowance::{startup, timer};
 use crate::execution::row::Recovery;
 use crate::file::change::Change;
-use crate::syntax::quantity::{Kind, nanos, written_duration};
 use crate::verdict::trial::Goal;
 use crate::verdict::{Blocker, Case, Keeper, Lapse, Stall};
 

@@ -1,6 +1,6 @@
 //! The families of faults under which the decision matrix rates each lock.
 
-use crate::definition::design::Test;
+use crate::design::Test;
 
 /// A family of faults that violate one assumption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -12,9 +12,9 @@ pub struct Family {
     /// The kinds of fault that violate it, on clients and on servers.
     pub kinds: &'static [&'static str],
     /// The scripted scenarios. Each covers some of the locks.
-    pub(crate) scenarios: &'static [&'static str],
+    pub scenarios: &'static [&'static str],
     /// The test of a review that belongs here, even if it needs other faults or settings to prepare its own.
-    pub(crate) test: Option<Test>,
+    pub test: Option<Test>,
     /// Whether the family affects a lock's ratings. `disk` does not: a disk that loses acknowledged writes loses the
     /// data under any lock.
     pub counts: bool,

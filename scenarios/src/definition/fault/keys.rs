@@ -2,11 +2,11 @@
 
 #![expect(missing_docs, reason = "each key carries its own description")]
 
-use crate::syntax::bound::Bound;
-use crate::syntax::distinct::distinct;
-use crate::syntax::key::Absent::{Default, Means, Refused};
-use crate::syntax::key::{Key, Names, Value, key, number};
-use crate::syntax::quantity::{DURATION_MAX, INTEGER_MAX, Kind, Span};
+use fencepost_input::bound::Bound;
+use fencepost_input::distinct::distinct;
+use fencepost_input::key::Absent::{Default, Means, Refused};
+use fencepost_input::key::{Key, Names, Value, key, number};
+use fencepost_input::quantity::{DURATION_MAX, INTEGER_MAX, Kind, Span};
 
 #[doc(alias = "KIND")]
 pub const WHAT: Key = key("kind", Value::Name(Names::FaultKinds), Refused, "the kind of fault", "\"pause\"");

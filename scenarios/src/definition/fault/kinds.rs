@@ -8,13 +8,13 @@ mod system;
 
 use std::mem::discriminant;
 
+use fencepost_input::key::{Key, Value};
 use fencepost_sim::action::Action;
 use fencepost_sim::fault::{FaultKind as Effect, PauseCause, Shape, Target};
 
 use super::keys::{FAULT, LASTS, LASTS_NEEDED};
-use crate::syntax::key::{Key, Value};
 
-pub(crate) use system::of_system;
+pub use system::of_system;
 
 /// A kind of fault.
 #[derive(Debug)]
@@ -109,12 +109,12 @@ fn is_among<N>(kinds: &[FaultKindInfo], what: &Effect<N>) -> bool {
 }
 
 /// Returns `true` if a fault acts on the links between nodes.
-pub(crate) fn is_in_network<N>(what: &Effect<N>) -> bool {
+pub fn is_in_network<N>(what: &Effect<N>) -> bool {
     is_among(network::KINDS, what)
 }
 
 /// Returns `true` if a fault acts on a clock.
-pub(crate) fn is_of_clock<N>(what: &Effect<N>) -> bool {
+pub fn is_of_clock<N>(what: &Effect<N>) -> bool {
     is_among(clock::KINDS, what)
 }
 
@@ -207,5 +207,5 @@ const fn word(
     meaning: &'static str,
     example: &'static str,
 ) -> Key {
-    crate::syntax::key::key(name, value, crate::syntax::key::Absent::Default(default), meaning, example)
+    fencepost_input::key::key(name, value, fencepost_input::key::Absent::Default(default), meaning, example)
 }

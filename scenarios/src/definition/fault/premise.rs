@@ -1,12 +1,12 @@
 //! Finds the locks on which a scenario would run without the fault that it is about.
 
+use fencepost_input::quantity::Kind;
 use fencepost_models::catalogue::advice;
 use fencepost_models::client::lock::LockInfo;
 
 use super::strike::can_strike;
 use crate::definition::parameters::{KnownParameter, Origin, Parameter};
 use crate::definition::scenario::{Row, Scenario};
-use crate::syntax::quantity::Kind;
 
 impl Scenario {
     /// Returns why a lock lacks the setting that takes the place of the scenario's faults, or `None` if nothing is

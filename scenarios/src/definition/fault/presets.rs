@@ -2,11 +2,11 @@
 
 use std::sync::LazyLock;
 
+use fencepost_input::key::canonical_name;
 use toml::de::{DeTable, DeValue};
 
 use super::keys::WHAT;
 use super::kinds::{self, FaultKindInfo};
-use crate::syntax::key::canonical_name;
 
 /// A predefined fault.
 #[derive(Clone, Copy, Debug)]

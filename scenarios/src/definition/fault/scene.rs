@@ -1,5 +1,8 @@
 //! The nodes, roles, points and events that a fault can name. Each lock and workload declares its own.
 
+use fencepost_input::distinct::distinct;
+use fencepost_input::nearest::did_you_mean;
+use fencepost_input::quantity::Span;
 use fencepost_models::base::aims::{
     CLIENTS, EVERYBODY, FaultTargets, Named, NodeCount, NodeInfo, Point, Role,
 };
@@ -11,9 +14,6 @@ use fencepost_models::workload::WorkloadInfo;
 use fencepost_sim::fault::{Share, Target};
 
 use crate::definition::scenario::Row;
-use crate::syntax::distinct::distinct;
-use crate::syntax::nearest::did_you_mean;
-use crate::syntax::quantity::Span;
 
 /// The syntax for a subset of a role.
 #[derive(Clone, Copy, Debug)]

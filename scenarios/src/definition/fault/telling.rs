@@ -1,12 +1,12 @@
 //! Short descriptions of faults: `pause of the holder at before-write, occurrence 2`.
 
+use fencepost_input::quantity::{Kind, written_duration};
 use fencepost_models::base::aims::is_message_event;
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
 
 use super::kinds::{self, FaultKindInfo};
 use super::scene::Scene;
 use super::{Number, keys};
-use crate::syntax::quantity::{Kind, written_duration};
 
 /// A number that can appear in a description.
 pub trait Figure {

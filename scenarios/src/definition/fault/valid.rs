@@ -2,6 +2,8 @@
 //!
 //! It reads the same tables as the parser, so a valid fault can be written to a file and read back.
 
+use fencepost_input::bound::Bound;
+use fencepost_input::nearest::did_you_mean;
 use fencepost_sim::fault::{Target, Trigger};
 
 use super::fit::fits;
@@ -10,8 +12,6 @@ use super::kinds::{self, End};
 use super::scene::{Scene, written};
 use super::strike::targets;
 use super::{Number, Template};
-use crate::syntax::bound::Bound;
-use crate::syntax::nearest::did_you_mean;
 
 /// Returns the first reason why a fault cannot be scheduled in `scene`.
 pub(crate) fn check(fault: &Template, scene: &Scene) -> Result<(), String> {

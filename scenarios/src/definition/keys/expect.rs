@@ -2,9 +2,10 @@
 
 #![expect(missing_docs, reason = "each key carries its own description")]
 
+use fencepost_input::key::Absent::{Default, Means};
+use fencepost_input::key::{Key, Names, Value, key};
+
 use crate::definition::expectation::{Count, Measure};
-use crate::syntax::key::Absent::{Default, Means};
-use crate::syntax::key::{Key, Names, Value, key};
 
 pub const EXPECT_LOCK: Key = key(
     "lock",

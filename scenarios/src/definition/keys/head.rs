@@ -2,10 +2,11 @@
 
 #![expect(missing_docs, reason = "each key carries its own description")]
 
+use fencepost_input::key::Absent::{Default, Means, Refused};
+use fencepost_input::key::{Key, Names, Value, key};
+
 use super::per_lock::{CONTROLS, EXPLAIN, INJECTS, SETUPS};
 use crate::definition::scenario::FORMAT;
-use crate::syntax::key::Absent::{Default, Means, Refused};
-use crate::syntax::key::{Key, Names, Value, key};
 
 pub const FORMAT_KEY: Key =
     key("format", Value::Exactly(FORMAT), Refused, "the version of the file format", "1");

@@ -2,8 +2,8 @@
 
 #![expect(missing_docs, reason = "each key carries its own description")]
 
-use crate::syntax::key::Absent::{Means, Refused};
-use crate::syntax::key::{Key, Names, Value, key};
+use fencepost_input::key::Absent::{Means, Refused};
+use fencepost_input::key::{Key, Names, Value, key};
 
 pub const INJECTS: Key = key(
     "injects",

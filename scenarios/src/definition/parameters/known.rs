@@ -2,13 +2,12 @@
 
 use std::sync::{LazyLock, Mutex, PoisonError};
 
+use fencepost_input::bound::Bound;
+use fencepost_input::distinct::distinct;
+use fencepost_input::quantity::{DURATION_MAX, INTEGER_MAX, Kind, MS, Span};
 use fencepost_models::base::setting::{Setting, SettingKind};
 use fencepost_models::catalogue::{self, RESTARTS, RETRIES, advice, behaviour};
 use fencepost_models::client::lock::Family;
-
-use crate::syntax::bound::Bound;
-use crate::syntax::distinct::distinct;
-use crate::syntax::quantity::{DURATION_MAX, INTEGER_MAX, Kind, MS, Span};
 
 /// The definition of a predefined parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,7 +45,7 @@ impl KnownParameter {
     }
 
     /// Returns `true` if the parameter applies to this family.
-    pub(crate) fn is_set_by(&self, family: &Family) -> bool {
+    pub fn is_set_by(&self, family: &Family) -> bool {
         let is_this = |setting: &Setting| setting.name == self.name && catalogue::is_addressable(setting);
         self.family.is_none() || family.settings.iter().any(is_this)
     }

@@ -33,7 +33,7 @@ pub(super) fn longest_retry_delay(config: &RunConfig) -> Duration {
 
 /// Returns the longest wait for an unused lock in a healthy system, in nanoseconds. It counts only half a lease, so
 /// that a handover that waits for the lease to expire can exceed it.
-pub(crate) fn idle_allowed_ns(config: &RunConfig) -> u64 {
+pub fn idle_allowed_ns(config: &RunConfig) -> u64 {
     nanos(config.lease / 2 + config.timeout + 2 * *config.retry.end())
 }
 
@@ -49,12 +49,12 @@ pub(crate) fn allowance_ns(config: &RunConfig, output: &RunOutput) -> u64 {
 }
 
 /// Returns the allowance that a run will have if all of its faults fire.
-pub(crate) fn planned_allowance_ns(config: &RunConfig, lock: &Lock) -> u64 {
+pub fn planned_allowance_ns(config: &RunConfig, lock: &Lock) -> u64 {
     allowance_of(config, Some(lock), || config.faults.iter().any(is_silencing))
 }
 
 /// Returns `true` if the fault can leave a server with a connection whose peer is gone.
-pub(crate) fn is_silencing(fault: &Fault) -> bool {
+pub fn is_silencing(fault: &Fault) -> bool {
     fault.what == FaultKind::PowerOff || is_in_network(&fault.what)
 }
 
@@ -143,7 +143,7 @@ pub(super) fn backoff_ns(config: &RunConfig) -> u64 {
 }
 
 /// Returns the time that a fault can cost: its duration, plus the delay or clock offset that it leaves behind.
-pub(crate) fn extent_ns(fault: &Fault) -> i64 {
+pub fn extent_ns(fault: &Fault) -> i64 {
     let by_ns = match fault.what {
         FaultKind::ClockStep { by_ns }
         | FaultKind::ClockStrobe { by_ns, .. }

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::{Example, Liveness, RowResult, Verdict};
+use fencepost_reports::verdict::Verdict;
+
+use super::{Example, Liveness, RowResult};
 use crate::definition::expectation::Measure;
 
 /// The value of a [`Measure`] in one row.

@@ -2,9 +2,9 @@
 
 use fencepost_checker::Analysis;
 use fencepost_models::workload::{Harm, WorkloadInfo};
+use fencepost_reports::interval::{Interval, Z};
 
 use crate::definition::expectation::Count;
-use crate::execution::interval::{Interval, Z};
 
 /// A ratio whose numerator and denominator are both counted per run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -4,15 +4,16 @@
 //! Each static is a [`Failure`], with the words in which reports describe it and its fix. One that a diagnosis can
 //! simulate has a `staging`, which builds the scenarios that bring it about for a team's design.
 
-use crate::definition::incident::Symptom;
-use crate::experiment::stage::{Form, Load, Stage};
+use fencepost_input::quantity::Span;
+
+use crate::failure::incident::Symptom;
 use crate::failure::question::Answer;
+use crate::failure::sighting::Timing;
+use crate::failure::stage::{Form, Load, Stage};
 use crate::failure::trace::Trace;
 use crate::failure::{Failure, Removal};
-use crate::syntax::quantity::Span;
-use crate::verdict::incident::Timing;
 
-pub(in crate::failure) static NO_LOCK: Failure = Failure {
+pub(crate) static NO_LOCK: Failure = Failure {
     title: "code that runs without the lock",
     evidence: "Log the result of each acquire, which many libraries do not. Look for an ignored result, a path that skips \
                the lock, or an annotation that no proxy applies.",
@@ -30,7 +31,7 @@ pub(in crate::failure) static NO_LOCK: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static IGNORED_REFUSAL: Failure = Failure {
+pub(crate) static IGNORED_REFUSAL: Failure = Failure {
     traces: &[Trace::NoGrant],
     ..Failure::new(
         "ignored-refusal",
@@ -39,19 +40,19 @@ pub(in crate::failure) static IGNORED_REFUSAL: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static WORK_BEFORE_GRANT: Failure = Failure::new(
+pub(crate) static WORK_BEFORE_GRANT: Failure = Failure::new(
     "work-before-grant",
     "The client starts its work before its acquire is acknowledged.",
     "Start work only after the lock is granted.",
 );
 
-pub(in crate::failure) static WORK_AFTER_GIVING_UP: Failure = Failure::new(
+pub(crate) static WORK_AFTER_GIVING_UP: Failure = Failure::new(
     "work-after-giving-up",
     "The client goes on with its work after it has abandoned the lock.",
     "After abandoning the lock, acquire it again before continuing.",
 );
 
-pub(in crate::failure) static DIFFERENT_NAMES: Failure = Failure {
+pub(crate) static DIFFERENT_NAMES: Failure = Failure {
     title: "different lock names",
     evidence: "Log the full lock name and the server's address in each process. While both run, there are two locks.",
     reword: |_, wording| {
@@ -70,7 +71,7 @@ pub(in crate::failure) static DIFFERENT_NAMES: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static READ_BEFORE_LOCK: Failure = Failure {
+pub(crate) static READ_BEFORE_LOCK: Failure = Failure {
     title: "a read before the lock",
     evidence: "Both jobs read the same value. Look for a record that is loaded or cached before the acquire.",
     traces: &[Trace::InTurn],
@@ -85,7 +86,7 @@ pub(in crate::failure) static READ_BEFORE_LOCK: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static NO_DONE_CHECK: Failure = Failure {
+pub(crate) static NO_DONE_CHECK: Failure = Failure {
     title: "a waiting client that repeats the job",
     evidence: "The second run began just as the first ended, and your acquire blocks or retries.",
     traces: &[Trace::InTurn],
@@ -108,7 +109,7 @@ fn no_done_check(stage: &Stage) -> Vec<Option<Form>> {
     vec![stage.as_queue().mistake(stage.load(Span::exactly(held_ns), 1), "no-done-check")]
 }
 
-pub(in crate::failure) static EARLY_RELEASE: Failure = Failure {
+pub(crate) static EARLY_RELEASE: Failure = Failure {
     title: "work that goes on after the release",
     evidence: "The first run logged work after its release. Look for an asynchronous call that outlives the locked \
                block, a lock object that goes out of scope, or a shutdown that releases without stopping the job.",
@@ -121,7 +122,7 @@ pub(in crate::failure) static EARLY_RELEASE: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static RELEASE_BEFORE_COMMIT: Failure = Failure {
+pub(crate) static RELEASE_BEFORE_COMMIT: Failure = Failure {
     traces: &[Trace::InTurn],
     ..Failure::new(
         "release-before-commit",
@@ -131,7 +132,7 @@ pub(in crate::failure) static RELEASE_BEFORE_COMMIT: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static LOCK_IN_TRANSACTION: Failure = Failure {
+pub(crate) static LOCK_IN_TRANSACTION: Failure = Failure {
     title: "a lock inside an open transaction",
     evidence: "In the SQL log, BEGIN precedes the acquire, or COMMIT follows the release.",
     reword: |context, wording| {

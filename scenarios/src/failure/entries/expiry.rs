@@ -3,23 +3,23 @@
 //! Each static is a [`Failure`], with the words in which reports describe it and its fix. One that a diagnosis can
 //! simulate has a `staging`, which builds the scenarios that bring it about for a team's design.
 
+use fencepost_input::quantity::{MS, SECOND, Span, written_duration};
 use fencepost_models::base::aims::SERVERS;
 use fencepost_sim::fault::{FaultKind, Trigger};
 
 use super::SAFE_TO_REPEAT;
 use crate::definition::fault::PAUSE;
-use crate::experiment::stage::{Form, Load, Stage, WAIT_MAX_NS, all};
 use crate::failure::question::{Answer, LockState};
+use crate::failure::sighting::Timing;
+use crate::failure::stage::{Form, Load, Stage, WAIT_MAX_NS, all};
 use crate::failure::trace::Trace;
 use crate::failure::wording::{Context, Wording};
 use crate::failure::{Failure, Removal};
-use crate::syntax::quantity::{MS, SECOND, Span, written_duration};
-use crate::verdict::incident::Timing;
 
 /// The shortest idle timeout that a proxy is assumed to have.
 const IDLE_MIN_NS: i64 = 30 * SECOND;
 
-pub(in crate::failure) static LONG_JOB: Failure = Failure {
+pub(crate) static LONG_JOB: Failure = Failure {
     title: "a job that outlasts the lease",
     evidence: "The holder logged progress on one job for longer than {lease}.",
     reword: word_long_job,
@@ -89,7 +89,7 @@ fn long_job(stage: &Stage) -> Vec<Option<Form>> {
     [next_tick].into_iter().chain(stage.is_scheduled().then_some(late)).map(form).collect()
 }
 
-pub(in crate::failure) static NOT_RENEWED: Failure = Failure {
+pub(crate) static NOT_RENEWED: Failure = Failure {
     traces: &[Trace::LostLock],
     ..Failure::new(
         "not-renewed",
@@ -98,7 +98,7 @@ pub(in crate::failure) static NOT_RENEWED: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static WRONG_LEASE: Failure = Failure {
+pub(crate) static WRONG_LEASE: Failure = Failure {
     title: "a lease that is not the one you set",
     evidence: "Just after a grant, the lock's expiry or its session's timeout is not what you expect. Look for seconds that \
                are read as milliseconds or the reverse, an ignored setting, a wrong time zone, or a limit of the server.",
@@ -119,7 +119,7 @@ pub(in crate::failure) static WRONG_LEASE: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static RENEWALS_FAIL: Failure = Failure {
+pub(crate) static RENEWALS_FAIL: Failure = Failure {
     title: "renewals that fail or stop",
     evidence: "The holder logged timeouts or failed renewals, or the store got no renewal from it for longer than \
                {timer}. Look at the store's latency at that time.",
@@ -163,7 +163,7 @@ pub(in crate::failure) static RENEWALS_FAIL: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static PAUSE_OF_HOLDER: Failure = Failure {
+pub(crate) static PAUSE_OF_HOLDER: Failure = Failure {
     title: "a paused holder",
     evidence: "The holder's log, or its GC log, shows a gap of longer than {timer}.",
     reword: |context, wording| {
@@ -208,7 +208,7 @@ fn word_health_check(context: &Context<'_>, wording: &mut Wording) {
     }
 }
 
-pub(in crate::failure) static IDLE_CONNECTION: Failure = Failure {
+pub(crate) static IDLE_CONNECTION: Failure = Failure {
     title: "a connection that is closed while idle",
     evidence: "The holder's unlock failed, or ran on a new connection. The database may have logged nothing, so compare \
                each idle timeout on the way with the job's length.",
@@ -242,50 +242,50 @@ fn idle_connection(stage: &Stage) -> Vec<Option<Form>> {
     vec![timeout.and_then(|setting| stage.form(load, &[], &setting))]
 }
 
-pub(in crate::failure) static LATE_STOP: Failure = Failure::new(
+pub(crate) static LATE_STOP: Failure = Failure::new(
     "late-stop",
     "The client works on after its lease has ended.",
     "Stop at the deadline, counted from when the last successful request was sent. Neither a computation nor a pending \
      request may postpone that, or come between the check and the write.",
 );
 
-pub(in crate::failure) static NO_TIMER: Failure = Failure::new(
+pub(crate) static NO_TIMER: Failure = Failure::new(
     "no-timer",
     "The client checks its deadline only before a write, and works on until then.",
     "Stop the work with a timer at the deadline. Until its next check, the client works without the lock.",
 );
 
-pub(in crate::failure) static ONLY_LISTENS: Failure = Failure::new(
+pub(crate) static ONLY_LISTENS: Failure = Failure::new(
     "only-listens",
     "The client stops only when it is notified that the lock is lost.",
     "Stop at the deadline: a notification cannot reach a partitioned client.",
 );
 
-pub(in crate::failure) static IGNORED_LOSS: Failure = Failure::new(
+pub(crate) static IGNORED_LOSS: Failure = Failure::new(
     "ignored-loss",
     "The client works on after it has learnt that the lock is lost.",
     "Abort the job as soon as the library reports that the lock is lost.",
 );
 
-pub(in crate::failure) static WAITS_FOR_RENEWAL: Failure = Failure::new(
+pub(crate) static WAITS_FOR_RENEWAL: Failure = Failure::new(
     "waits-for-renewal",
     "The client works on past its deadline while it waits for a renewal.",
     "Stop at the deadline even if a renewal is still in flight.",
 );
 
-pub(in crate::failure) static RENEWALS_END: Failure = Failure::new(
+pub(crate) static RENEWALS_END: Failure = Failure::new(
     "renewals-end",
     "One failed renewal ends all later ones.",
     "Keep renewing after a renewal fails.",
 );
 
-pub(in crate::failure) static WALL_CLOCK: Failure = Failure::new(
+pub(crate) static WALL_CLOCK: Failure = Failure::new(
     "wall-clock",
     "The client measures its deadline on a clock that can be set back.",
     "Measure the deadline on the monotonic clock.",
 );
 
-pub(in crate::failure) static OVERSTATED_LEASE: Failure = Failure::new(
+pub(crate) static OVERSTATED_LEASE: Failure = Failure::new(
     "overstated-lease",
     "The client assumes a longer lease than the service has granted.",
     "Count a lease only once the service has confirmed it, and from the same instant as the service. In a database, read \

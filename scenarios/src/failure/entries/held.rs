@@ -3,21 +3,21 @@
 //! Each static is a [`Failure`], with the words in which reports describe it and its fix. One that a diagnosis can
 //! simulate has a `staging`, which builds the scenarios that bring it about for a team's design.
 
+use fencepost_input::quantity::{MS, SECOND};
 use fencepost_models::client::profile::Lifetime;
+use fencepost_reports::storage::Storage;
 use fencepost_sim::fault::{FaultKind, Trigger};
 
 use super::SAFE_TO_REPEAT;
-use crate::definition::design::server_of;
-use crate::definition::incident::Symptom;
-use crate::definition::storage::Storage;
-use crate::experiment::stage::{Form, RESTART_NS, Stage, after_grant, role};
+use crate::design::server_of;
+use crate::failure::incident::Symptom;
 use crate::failure::question::{Answer, LockState};
+use crate::failure::sighting::Timing;
+use crate::failure::stage::{Form, RESTART_NS, Stage, after_grant, role};
 use crate::failure::trace::Trace;
 use crate::failure::{Failure, Removal};
-use crate::syntax::quantity::{MS, SECOND};
-use crate::verdict::incident::Timing;
 
-pub(in crate::failure) static NO_EXPIRY: Failure = Failure {
+pub(crate) static NO_EXPIRY: Failure = Failure {
     title: "a lock that never expires",
     evidence: "The lock has no expiry, and the outage began with a run that was killed or failed. Look for a timeout \
                that is missing or zero, or one that a second request sets.",
@@ -57,7 +57,7 @@ pub(in crate::failure) static NO_EXPIRY: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static LEADER_FOR_LIFE: Failure = Failure {
+pub(crate) static LEADER_FOR_LIFE: Failure = Failure {
     title: "a leader for life on a dead node",
     evidence: "The lock is a ConfigMap whose ownerReferences name a pod that is evicted, or on a node that is not ready.",
     traces: &[Trace::State(LockState::Permanent)],
@@ -76,7 +76,7 @@ fn is_in_kubernetes(stage: &Stage) -> bool {
     stage.lock().family.name == "kubernetes"
 }
 
-pub(in crate::failure) static DEPLOYMENT: Failure = Failure {
+pub(crate) static DEPLOYMENT: Failure = Failure {
     title: "a deployment or crash that stops the holder",
     evidence: "The lock's last owner is a process that no longer exists, and the outage began with the rollout or crash.",
     reword: |context, wording| {
@@ -116,7 +116,7 @@ pub(in crate::failure) static DEPLOYMENT: Failure = Failure {
 };
 
 /// Stages the outage after a deployment that finds the holder in its job.
-pub(crate) fn deployment_during_job(stage: &Stage) -> Option<Form> {
+pub fn deployment_during_job(stage: &Stage) -> Option<Form> {
     stage.stopping_job(&FaultKind::Terminate, Some(RESTART_NS))
 }
 
@@ -138,7 +138,7 @@ fn deployment(stage: &Stage) -> Vec<Option<Form>> {
         .collect()
 }
 
-pub(in crate::failure) static HOST_DIES: Failure = Failure {
+pub(crate) static HOST_DIES: Failure = Failure {
     title: "the death of the holder's host",
     evidence: "The lock's last owner is on a host that was shut down, preempted or disconnected then.",
     reword: |context, wording| match context.profile().lifetime {
@@ -170,7 +170,7 @@ pub(in crate::failure) static HOST_DIES: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static SKIPPED_RELEASE: Failure = Failure {
+pub(crate) static SKIPPED_RELEASE: Failure = Failure {
     title: "a skipped release",
     evidence: "The lock's owner is alive, but no thread is in the job, and its last run ended with an error.",
     traces: &[Trace::LiveOwner],
@@ -192,7 +192,7 @@ pub(in crate::failure) static SKIPPED_RELEASE: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static HANG: Failure = Failure {
+pub(crate) static HANG: Failure = Failure {
     title: "a job that hangs",
     evidence: "A thread dump of the lock's owner shows the job waiting in one call. That can be for a thread, a connection \
                or a row that one of the lock's waiters has.",
@@ -215,7 +215,7 @@ pub(in crate::failure) static HANG: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static OTHER_CONNECTION: Failure = Failure {
+pub(crate) static OTHER_CONNECTION: Failure = Failure {
     title: "an unlock on another connection",
     evidence: "The unlock returned false or a warning, and the lock still belongs to an idle pooled connection.",
     traces: &[Trace::LiveOwner],
@@ -240,7 +240,7 @@ pub(in crate::failure) static OTHER_CONNECTION: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static UNBALANCED_REENTRY: Failure = Failure {
+pub(crate) static UNBALANCED_REENTRY: Failure = Failure {
     title: "a missing unlock after re-entry",
     evidence: "The lock's owner is alive and idle, and its last run acquired the lock more often than it released it.",
     reword: |context, wording| {
@@ -263,7 +263,7 @@ pub(in crate::failure) static UNBALANCED_REENTRY: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static LOST_MESSAGE: Failure = Failure {
+pub(crate) static LOST_MESSAGE: Failure = Failure {
     title: "a lost release or grant",
     evidence: "The lock's owner logged a timeout, a cancellation or an error for an acquire or a release. An acquire that \
                failed can still leave a grant, a place in the queue or a raised hold count behind.",
@@ -296,7 +296,7 @@ fn lost_message(stage: &Stage) -> Vec<Option<Form>> {
     [("holder", "release"), ("waiter", "acquire-response")].map(isolate).to_vec()
 }
 
-pub(in crate::failure) static BROKEN_RELEASE: Failure = Failure {
+pub(crate) static BROKEN_RELEASE: Failure = Failure {
     title: "a release that fails",
     evidence: "The owner's job ended and called the release, which failed or silently did nothing. Look for a cancelled \
                context, an aborted transaction, or a release from another thread, object or token.",
@@ -314,7 +314,7 @@ pub(in crate::failure) static BROKEN_RELEASE: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static SHORT_WAIT: Failure = Failure {
+pub(crate) static SHORT_WAIT: Failure = Failure {
     title: "a wait that is shorter than the lease",
     evidence: "The lock's owner is gone, and each acquire gives up before a whole lease has passed.",
     traces: &[Trace::DeadOwner],
@@ -334,7 +334,7 @@ pub(in crate::failure) static SHORT_WAIT: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static RETAKEN: Failure = Failure {
+pub(crate) static RETAKEN: Failure = Failure {
     title: "a client that keeps taking the lock again",
     evidence: "The lock's value or time of acquisition changes between two looks. Look for a process that crashes and \
                restarts in the job, or one that acquires again at once.",
@@ -348,7 +348,7 @@ pub(in crate::failure) static RETAKEN: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static FOREIGN_LOCK: Failure = Failure {
+pub(crate) static FOREIGN_LOCK: Failure = Failure {
     title: "a lock that something else wrote or keeps extending",
     evidence: "The lock's owner is not this job, at least when the job asks, or its expiry resets although its owner is \
                gone. Look for other code that uses the same name or prefix, and for waiters that set the expiry.",
@@ -367,7 +367,7 @@ pub(in crate::failure) static FOREIGN_LOCK: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static AWAITED_EXPIRY: Failure = Failure {
+pub(crate) static AWAITED_EXPIRY: Failure = Failure {
     traces: &[Trace::State(LockState::Expiring)],
     ..Failure::new(
         "awaited-expiry",
@@ -376,7 +376,7 @@ pub(in crate::failure) static AWAITED_EXPIRY: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static ORPHAN_RENEWAL: Failure = Failure {
+pub(crate) static ORPHAN_RENEWAL: Failure = Failure {
     title: "renewals that outlive their job",
     evidence: "The owner is alive and goes on renewing, although its job has ended, never began or makes no progress.",
     traces: &[Trace::State(LockState::Renewed)],
@@ -391,7 +391,7 @@ pub(in crate::failure) static ORPHAN_RENEWAL: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static IDLE_SESSION: Failure = Failure {
+pub(crate) static IDLE_SESSION: Failure = Failure {
     traces: &[Trace::LiveOwner],
     ..Failure::new(
         "idle-session",
@@ -400,7 +400,7 @@ pub(in crate::failure) static IDLE_SESSION: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static SILENT_PEER: Failure = Failure {
+pub(crate) static SILENT_PEER: Failure = Failure {
     traces: &[Trace::DeadOwner],
     ..Failure::new(
         "dead-connection",

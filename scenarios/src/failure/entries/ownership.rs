@@ -3,21 +3,21 @@
 //! Each static is a [`Failure`], with the words in which reports describe it and its fix. One that a diagnosis can
 //! simulate has a `staging`, which builds the scenarios that bring it about for a team's design.
 
+use fencepost_input::quantity::{MS, SECOND};
 use fencepost_models::client::profile::Lifetime;
+use fencepost_reports::storage::Storage;
 use fencepost_sim::fault::{FaultKind, Trigger};
 
-use crate::definition::design::{behind_pooler, server_of};
 use crate::definition::scenario::Row;
-use crate::definition::storage::Storage;
-use crate::experiment::stage::{Form, Load, Stage, WAIT_MAX_NS, all, second_client};
+use crate::design::{behind_pooler, server_of};
 use crate::failure::question::{Answer, LockState};
+use crate::failure::stage::{Form, Load, Stage, WAIT_MAX_NS, all, second_client};
 use crate::failure::trace::Trace;
 use crate::failure::wording::{Context, Wording};
 use crate::failure::{Failure, Removal};
-use crate::syntax::quantity::{MS, SECOND};
 use crate::verdict::Cause;
 
-pub(in crate::failure) static SHARED_IDENTITY: Failure = Failure {
+pub(crate) static SHARED_IDENTITY: Failure = Failure {
     title: "a shared identity",
     evidence: "Compare the identity or host name that each process writes into the lock.",
     traces: &[Trace::KeptLock],
@@ -36,19 +36,19 @@ pub(in crate::failure) static SHARED_IDENTITY: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static ROLLED_BACK: Failure = Failure::new(
+pub(crate) static ROLLED_BACK: Failure = Failure::new(
     "rolled-back",
     "A rollback frees the transaction's lock, but the job goes on without it.",
     "After a rollback, start the job again, from taking the lock.",
 );
 
-pub(in crate::failure) static REUSED_OWNER: Failure = Failure::new(
+pub(crate) static REUSED_OWNER: Failure = Failure::new(
     "reused-owner",
     "A client's grants all have one owner name, so its late release or renewal hits its own next grant.",
     "Use a new owner name for each grant if your library allows that, and protect the data with a fence.",
 );
 
-pub(in crate::failure) static REENTRY: Failure = Failure {
+pub(crate) static REENTRY: Failure = Failure {
     title: "two tasks that share one owner",
     evidence: "Both runs were in one process, and used the same thread or connection for their acquires.",
     traces: &[Trace::KeptLock],
@@ -62,7 +62,7 @@ pub(in crate::failure) static REENTRY: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static POOLER: Failure = Failure {
+pub(crate) static POOLER: Failure = Failure {
     title: "a connection pooler",
     evidence: "Your database address is that of a pooler in transaction mode, as many hosted ones are.",
     reword: |context, wording| {
@@ -111,7 +111,7 @@ fn pooler(stage: &Stage) -> Vec<Option<Form>> {
     forms(&pooled).into_iter().zip(forms(stage)).map(compared).collect()
 }
 
-pub(in crate::failure) static CLIENT_CLOCK: Failure = Failure {
+pub(crate) static CLIENT_CLOCK: Failure = Failure {
     needs_no_grant: true,
     title: "a client's wrong clock",
     evidence: "Compare the clocks and time zones of the clients with the times that the lock stores.",
@@ -189,7 +189,7 @@ fn client_clock(stage: &Stage) -> Vec<Option<Form>> {
     )]
 }
 
-pub(in crate::failure) static NON_ATOMIC_ACQUIRE: Failure = Failure {
+pub(crate) static NON_ATOMIC_ACQUIRE: Failure = Failure {
     title: "an acquire that is not atomic",
     evidence: "The second client found the lock free after the first had, but before the first wrote it. Look for a read \
                that a separate write follows, at once or after the job, or a lock table without a unique key.",
@@ -205,7 +205,7 @@ pub(in crate::failure) static NON_ATOMIC_ACQUIRE: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static MISSING_ROW: Failure = Failure {
+pub(crate) static MISSING_ROW: Failure = Failure {
     title: "a missing lock row",
     evidence: "The lock's query returns no row, because the row was never inserted or has another name.",
     traces: &[Trace::KeptLock, Trace::NoGrant],
@@ -218,7 +218,7 @@ pub(in crate::failure) static MISSING_ROW: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static UNOWNED_RELEASE: Failure = Failure {
+pub(crate) static UNOWNED_RELEASE: Failure = Failure {
     title: "a release by a caller that does not hold the lock",
     evidence: "The thread that logs the error had no grant, or had already released it. Look for an unlock in a finally \
                block after a failed acquire, or in another thread, coroutine or lock object.",
@@ -231,7 +231,7 @@ pub(in crate::failure) static UNOWNED_RELEASE: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static FALSE_LOSS: Failure = Failure {
+pub(crate) static FALSE_LOSS: Failure = Failure {
     title: "a false report of a loss",
     evidence: "Just after the error, the store still names this client. Look for a lock object that a renewal or a \
                release has replaced, a lease that is counted from the start of a long wait, or a renewal that races with \
@@ -245,7 +245,7 @@ pub(in crate::failure) static FALSE_LOSS: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static FOREIGN_RELEASE: Failure = Failure {
+pub(crate) static FOREIGN_RELEASE: Failure = Failure {
     title: "a release of another client's lock",
     evidence: "The lock vanished just as another process ended, failed to acquire, or started. Look for a release that \
                does not compare the owner, a forced unlock, a clean-up at start-up, or data under the lock's key.",
@@ -268,13 +268,13 @@ pub(in crate::failure) static FOREIGN_RELEASE: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static FOREIGN_RENEWAL: Failure = Failure::new(
+pub(crate) static FOREIGN_RENEWAL: Failure = Failure::new(
     "foreign-renewal",
     "A client extends the lock while another one holds it.",
     "Check ownership on renewal: compare the value and extend the lease atomically.",
 );
 
-pub(in crate::failure) static TAKEOVER: Failure = Failure {
+pub(crate) static TAKEOVER: Failure = Failure {
     title: "a takeover of a lock that has not expired",
     evidence: "The lock passed to another client before its holder's lease had ended. Compare the lease settings \
                and versions of all clients, and look for code that judges a lock to be stale by its age.",
@@ -295,7 +295,7 @@ pub(in crate::failure) static TAKEOVER: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static ASSUMED_GRANT: Failure = Failure {
+pub(crate) static ASSUMED_GRANT: Failure = Failure {
     title: "a client that is wrongly told that it has the lock",
     evidence: "While both run, the store names only one of them as the owner. Look at what ended the other's wait: the \
                exit of another waiter, a reconnection, the expiry of its own session, or an error.",

@@ -4,14 +4,15 @@
 //! Each static is a [`Failure`], with the words in which reports describe it and its fix. One that a diagnosis can
 //! simulate has a `staging`, which builds the scenarios that bring it about for a team's design.
 
-use crate::definition::incident::Symptom;
-use crate::experiment::stage::{Form, Load, Stage};
+use fencepost_input::quantity::SECOND;
+
+use crate::failure::incident::Symptom;
 use crate::failure::question::Answer;
+use crate::failure::stage::{Form, Load, Stage};
 use crate::failure::trace::Trace;
 use crate::failure::{Failure, Removal};
-use crate::syntax::quantity::SECOND;
 
-pub(in crate::failure) static LATE_NODE: Failure = Failure {
+pub(crate) static LATE_NODE: Failure = Failure {
     title: "a node that starts the job late",
     evidence: "The first run had ended when the second began. Compare the nodes' clocks, time zones and start times.",
     reword: |context, wording| {
@@ -45,7 +46,7 @@ fn late_node(stage: &Stage) -> Vec<Option<Form>> {
     vec![stage.plain(load).map(|form| Form { control, ..form })]
 }
 
-pub(in crate::failure) static UNALIGNED: Failure = Failure {
+pub(crate) static UNALIGNED: Failure = Failure {
     title: "a schedule that counts from each process's start",
     evidence: "The job uses an interval, such as fixedRate, fixedDelay or a sleep. Each process runs it at its own offset, \
                which changes when that process restarts.",
@@ -77,7 +78,7 @@ pub(in crate::failure) static UNALIGNED: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static NOT_STARTED: Failure = Failure {
+pub(crate) static NOT_STARTED: Failure = Failure {
     title: "a job that is never started",
     evidence: "No process logs an attempt at the scheduled time, or the leader logs its election but no work. Look for a \
                disabled schedule, a thread that another task occupies, or a start-up step that the leader skips.",

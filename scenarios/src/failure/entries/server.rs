@@ -3,19 +3,19 @@
 //! Each static is a [`Failure`], with the words in which reports describe it and its fix. One that a diagnosis can
 //! simulate has a `staging`, which builds the scenarios that bring it about for a team's design.
 
+use fencepost_input::quantity::MS;
 use fencepost_models::base::aims::SERVERS;
 use fencepost_models::systems::redis::flush::FLUSH as FLUSH_FAULT;
 use fencepost_sim::action::Action;
 use fencepost_sim::fault::FaultKind;
 
 use super::SAFE_TO_REPEAT;
-use crate::definition::design::Test;
+use crate::design::Test;
 use crate::experiment::fitting::scaled;
-use crate::experiment::stage::{Form, RESTART_NS, Stage, all};
 use crate::failure::question::Answer;
+use crate::failure::stage::{Form, RESTART_NS, Stage, all};
 use crate::failure::trace::Trace;
 use crate::failure::{Failure, Removal};
-use crate::syntax::quantity::MS;
 
 const RECONNECT: &str =
     "Give every request a timeout, and have the clients reconnect and ask again after an error.";
@@ -23,7 +23,7 @@ const RECONNECT: &str =
 const RIDE_OUT: &str = "Retry failed renewals, with a lease that outlasts the interruption. A lock can still be lost, so \
                         stop the job then and compete again.";
 
-pub(in crate::failure) static FLUSH: Failure = Failure {
+pub(crate) static FLUSH: Failure = Failure {
     title: "a flushed or evicted lock",
     evidence: "INFO commandstats lists flushall or flushdb, INFO stats shows evicted_keys above 0, or your deployment \
                clears a cache on this Redis.",
@@ -48,7 +48,7 @@ pub(in crate::failure) static FLUSH: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static SERVER_RESTART: Failure = Failure {
+pub(crate) static SERVER_RESTART: Failure = Failure {
     title: "a restart of the lock service",
     evidence: "The lock server's log shows a start or a crash recovery at that time, or the clients logged a reconnection.",
     reword: |context, wording| {
@@ -87,7 +87,7 @@ pub(in crate::failure) static SERVER_RESTART: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static FAILOVER: Failure = Failure {
+pub(crate) static FAILOVER: Failure = Failure {
     title: "a failover",
     evidence: "The lock service's log shows a promotion or an election at that time.",
     reword: |context, wording| {
@@ -143,7 +143,7 @@ fn failover(stage: &Stage) -> Vec<Option<Form>> {
     ]
 }
 
-pub(in crate::failure) static SERVER_CLOCK: Failure = Failure {
+pub(crate) static SERVER_CLOCK: Failure = Failure {
     title: "a jump of the server's clock",
     evidence: "The log of the lock server's time daemon shows a step.",
     reword: |_, wording| wording.fix = "Have the time daemon slew the server's clock instead of stepping it.",
@@ -161,82 +161,82 @@ pub(in crate::failure) static SERVER_CLOCK: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static SESSION_FORGOTTEN: Failure = Failure::new(
+pub(crate) static SESSION_FORGOTTEN: Failure = Failure::new(
     "session-forgotten",
     "A restart or failover of the server ends the session that holds the lock.",
     "A session lock does not survive a restart or failover of its server. Write in the session that holds the lock, so \
      that both fail together.",
 );
 
-pub(in crate::failure) static HEALTH_CHECK: Failure = Failure::new(
+pub(crate) static HEALTH_CHECK: Failure = Failure::new(
     "health-check",
     "A failed health check ends the holder's session within its TTL.",
     "A failed health check ends a session while its holder still relies on the TTL. Create the session without health \
      checks, or use a lock-delay that is at least as long as the TTL.",
 );
 
-pub(in crate::failure) static RESTORED_BACKUP: Failure = Failure::new(
+pub(crate) static RESTORED_BACKUP: Failure = Failure::new(
     "restored-backup",
     "A restored backup lacks acknowledged state.",
     "A restored backup lacks every {item} made since it was taken, whether or not that was synced. Recover those from a \
      log before serving clients again.",
 );
 
-pub(in crate::failure) static LYING_DISK: Failure = Failure::new(
+pub(crate) static LYING_DISK: Failure = Failure::new(
     "lying-disk",
     "A disk reports an fsync that it has not done.",
     "The disk reported an fsync that it had not done. Use storage that honours fsync, or keep each {item} on hosts that \
      fail independently.",
 );
 
-pub(in crate::failure) static SYNCHRONOUS_FAILOVER: Failure = Failure::new(
+pub(crate) static SYNCHRONOUS_FAILOVER: Failure = Failure::new(
     "synchronous-failover",
     "A failover promotes a server that lacks acknowledged state, although replication is synchronous.",
     "Replication was synchronous, but the failover still promoted a server without the {item}. Use a service that commits \
      by consensus.",
 );
 
-pub(in crate::failure) static UNSYNCED_REPLICA: Failure = Failure::new(
+pub(crate) static UNSYNCED_REPLICA: Failure = Failure::new(
     "unsynced-replica",
     "Replication is synchronous, but a commit does not wait until the replica has synced it.",
     "With this synchronous_commit, a commit does not wait until the standby has the {item} on disk. Set it to on.",
 );
 
-pub(in crate::failure) static PARTLY_SYNCHRONOUS: Failure = Failure::new(
+pub(crate) static PARTLY_SYNCHRONOUS: Failure = Failure::new(
     "partly-synchronous",
     "Commits wait for a replica only for a limited time, or after they are visible.",
     "Commits waited for the replica only until a timeout, or only after they were visible, so the failover lost a {item}. \
      Have them wait before they are visible, for longer than any outage. Writes then stop while no replica is connected.",
 );
 
-pub(in crate::failure) static NOT_DURABLE: Failure = Failure::new(
+pub(crate) static NOT_DURABLE: Failure = Failure::new(
     "not-durable",
     "The service loses state that it has acknowledged.",
     "The service must not acknowledge a {item} until it would survive a crash and a failover.",
 );
 
-pub(in crate::failure) static ABANDONED_MIGRATION: Failure = Failure::new(
+pub(crate) static ABANDONED_MIGRATION: Failure = Failure::new(
     "abandoned-migration",
     "An abandoned slot migration leaves keys on a node that no longer serves them.",
     "The slot was closed after some of its keys had moved, which strands them on the other node. Finish an interrupted \
      migration, for example with redis-cli's cluster fix command, instead of setting the slot to STABLE.",
 );
 
-pub(in crate::failure) static INTERRUPTED_MIGRATION: Failure = Failure::new(
+pub(crate) static INTERRUPTED_MIGRATION: Failure = Failure::new(
     "interrupted-migration",
     "A failover during a slot migration promotes a replica that does not know where the moved keys are.",
     "The primary failed while the slot was migrating. Its replica knew nothing of the migration, so it did not redirect \
      clients to the key that had moved. Move a slot only while none of its locks is held.",
 );
 
-pub(in crate::failure) static EVICTED_COUNTER: Failure = Failure::new(
+pub(crate) static EVICTED_COUNTER: Failure = Failure::new(
     "evicted-counter",
     "Redis evicts the token counter.",
     "With the policy allkeys-lru, Redis can evict the token counter, which then starts again from 1. Use noeviction, or \
      volatile-lru, which spares keys without a TTL.",
 );
 
-pub(in crate::failure) static DELETED_DATA: Failure = Failure::new(
+pub(crate) static DELETED_DATA: Failure = Failure::new(
     "deleted-data",
     "Redis deletes the data, in a flush or to free memory.",
     "Redis deleted the data, in a flush or to free memory. Keep the data off any Redis that serves as a cache.",

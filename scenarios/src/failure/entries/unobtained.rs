@@ -4,20 +4,20 @@
 //! Each static is a [`Failure`], with the words in which reports describe it and its fix. One that a diagnosis can
 //! simulate has a `staging`, which builds the scenarios that bring it about for a team's design.
 
+use fencepost_input::quantity::SECOND;
 use fencepost_sim::fault::{Fault, FaultKind};
 
 use crate::definition::fault::PAUSE;
-use crate::definition::incident::Incident;
-use crate::experiment::stage::{Form, Stage, WAIT_MAX_NS, all};
+use crate::failure::incident::Incident;
 use crate::failure::question::{Answer, LockState};
+use crate::failure::stage::{Form, Stage, WAIT_MAX_NS, all};
 use crate::failure::trace::Trace;
 use crate::failure::{Failure, Removal};
-use crate::syntax::quantity::SECOND;
 
 /// A network outage that outlasts a driver's own retries, which can take more than a minute.
 const LONG_PARTITION_NS: i64 = 300 * SECOND;
 
-pub(in crate::failure) static STOPS_COMPETING: Failure = Failure {
+pub(crate) static STOPS_COMPETING: Failure = Failure {
     title: "clients that stop competing",
     evidence: "No process has asked for the lock since an error or a lost lock in its log.",
     traces: &[Trace::FREE],
@@ -48,7 +48,7 @@ fn stops_competing(stage: &Stage) -> Vec<Option<Form>> {
     [stage.expiry_ns.min(60 * SECOND) + 20 * SECOND, LONG_PARTITION_NS].map(form).to_vec()
 }
 
-pub(in crate::failure) static STALLED_TRANSACTION: Failure = Failure {
+pub(crate) static STALLED_TRANSACTION: Failure = Failure {
     needs_no_grant: true,
     title: "a client that stops inside the lock's transaction",
     evidence: "The clients' statements wait for a row lock, whose session is idle in a transaction.",
@@ -81,7 +81,7 @@ fn stalled_transaction(stage: &Stage) -> Vec<Option<Form>> {
     stage.at_each_response(&PAUSE, lasts_ns).into_iter().map(|form| form.map(beyond_lease)).collect()
 }
 
-pub(in crate::failure) static FAILING_ACQUIRE: Failure = Failure {
+pub(crate) static FAILING_ACQUIRE: Failure = Failure {
     title: "an acquire that always fails",
     evidence: "The clients keep trying, and each attempt ends in an error that may be reported as a held lock. Log that \
                error. Look for a wrong address or permission, a missing row or table, a session that has expired or whose \
@@ -95,7 +95,7 @@ pub(in crate::failure) static FAILING_ACQUIRE: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static MISSED_WAKEUP: Failure = Failure {
+pub(crate) static MISSED_WAKEUP: Failure = Failure {
     title: "a waiter that is never woken",
     evidence: "A thread dump shows a client blocked in the acquire, while a new process obtains the lock at once.",
     traces: &[Trace::FREE],
@@ -118,7 +118,7 @@ pub(in crate::failure) static MISSED_WAKEUP: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static PROBE: Failure = Failure {
+pub(crate) static PROBE: Failure = Failure {
     title: "a probe that takes the lock",
     evidence: "Every instance was refused at the scheduled time, although none ran the job. Look for a health check, a \
                status page or an \"is it locked?\" helper that acquires and releases.",
@@ -133,7 +133,7 @@ pub(in crate::failure) static PROBE: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static STALE_CACHE: Failure = Failure {
+pub(crate) static STALE_CACHE: Failure = Failure {
     title: "a stale cache",
     evidence: "The client's view of the lock differs from the store's, and a restart of the client corrects it. Look for \
                a lock row that was deleted by hand.",
@@ -159,27 +159,27 @@ const fn while_free(name: &'static str, description: &'static str, fix: &'static
     Failure { traces: &[Trace::FREE], ..Failure::new(name, description, fix) }
 }
 
-pub(in crate::failure) static UNAVAILABLE: Failure = while_free(
+pub(crate) static UNAVAILABLE: Failure = while_free(
     "service-unavailable",
     "The lock is free, but requests for it do not succeed.",
     "A client obtains the lock only once the service has recovered and that client has reconnected to it.",
 );
 
-pub(in crate::failure) static MISSING_REPLICA: Failure = while_free(
+pub(crate) static MISSING_REPLICA: Failure = while_free(
     "missing-replica",
     "Clients wait for a replica to confirm each grant, and none is left.",
     "A client accepts a grant only once a replica has it, so a primary without a replica cannot serve the lock. Run enough \
      replicas that one is left after a failover.",
 );
 
-pub(in crate::failure) static MISSING_LOG: Failure = while_free(
+pub(crate) static MISSING_LOG: Failure = while_free(
     "missing-log",
     "Clients wait for each grant to reach the disk, and the server keeps no log.",
     "A client accepts a grant only once it is on disk, so a server without an append-only file cannot serve the lock. Turn \
      the append-only file on.",
 );
 
-pub(in crate::failure) static FENCED_OUT: Failure = Failure {
+pub(crate) static FENCED_OUT: Failure = Failure {
     needs_no_grant: true,
     ..while_free(
         "fenced-out",
@@ -189,7 +189,7 @@ pub(in crate::failure) static FENCED_OUT: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static BLOCKED_WAITERS: Failure = Failure {
+pub(crate) static BLOCKED_WAITERS: Failure = Failure {
     needs_no_grant: true,
     ..while_free(
         "blocked-waiters",
@@ -199,7 +199,7 @@ pub(in crate::failure) static BLOCKED_WAITERS: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static SLOW_STARTUP: Failure = Failure {
+pub(crate) static SLOW_STARTUP: Failure = Failure {
     needs_no_grant: true,
     ..while_free(
         "slow-startup",
@@ -208,7 +208,7 @@ pub(in crate::failure) static SLOW_STARTUP: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static SHORT_TIMEOUT: Failure = Failure {
+pub(crate) static SHORT_TIMEOUT: Failure = Failure {
     needs_no_grant: true,
     ..while_free(
         "short-timeout",
@@ -217,7 +217,7 @@ pub(in crate::failure) static SHORT_TIMEOUT: Failure = Failure {
     )
 };
 
-pub(in crate::failure) static FULL_MEMORY: Failure = Failure {
+pub(crate) static FULL_MEMORY: Failure = Failure {
     needs_no_grant: true,
     ..while_free(
         "full-memory",

@@ -1,8 +1,7 @@
 //! Writes a duration so that it can be pasted into the code that configures a library.
 
+use fencepost_input::quantity::{MS, Span};
 use fencepost_models::catalogue::library::Literal;
-
-use crate::syntax::quantity::{MS, Span};
 
 /// A unit's length in milliseconds, its suffix in a string, its name, and its name in Java's `Duration`.
 type Unit = (u64, &'static str, &'static str, &'static str);

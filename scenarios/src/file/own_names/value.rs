@@ -1,12 +1,12 @@
 //! Converts the value of a library's setting to that of its parameter.
 
+use fencepost_input::bound::Bound;
+use fencepost_input::cron;
+use fencepost_input::quantity::{self, Kind, MS, Span, nanos, written_duration};
+use fencepost_input::source_code::{self, Refusal};
 use fencepost_models::catalogue::library::{Notation, OwnName};
 
 use crate::definition::parameters::known;
-use crate::syntax::bound::Bound;
-use crate::syntax::cron;
-use crate::syntax::quantity::{self, Kind, MS, Span, nanos, written_duration};
-use crate::syntax::source_code::{self, Refusal};
 
 /// Returns the value in `--set` syntax. `key` is the setting's name as the user typed it.
 pub(super) fn converted(own: &OwnName, key: &str, value: &str) -> Result<String, String> {

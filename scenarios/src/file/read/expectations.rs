@@ -3,6 +3,10 @@
 //! An expectation that selects no row or asserts nothing is an error, because it could never fail.
 
 use fencepost_checker::history::FenceMode;
+use fencepost_input::diagnostic::{Problem, line_of};
+use fencepost_input::distinct::distinct;
+use fencepost_input::key::{self, Key};
+use fencepost_input::section::{Entry, Piece, Reader, Section, tables};
 use fencepost_models::catalogue::{self, FENCES, WORKLOADS};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::workload::WorkloadInfo;
@@ -10,19 +14,15 @@ use toml::de::DeValue;
 
 use super::head::Head;
 use super::numbers::whole;
-use super::section::{Entry, Piece, Reader, Section, tables};
 use crate::definition::expectation::{
     Bounds, Check, Comparison, Contract, Count, Expectation, Measure, Party, Relation, Selector,
 };
+use crate::definition::fence_names::{fence_label, fence_labels};
 use crate::definition::keys::{self, JUDGED, SELECTING};
+use crate::definition::lock_names::{covered_by, locks_named};
 use crate::definition::reproduction::{self, Fixed};
 use crate::definition::scenario::Row;
-use crate::file::diagnostic::{Problem, line_of};
 use crate::file::read::report_unknown_lock;
-use crate::syntax::distinct::distinct;
-use crate::syntax::fence_names::{fence_label, fence_labels};
-use crate::syntax::key::{self, Key};
-use crate::syntax::lock_names::{covered_by, locks_named};
 
 /// Reads all expectations, each with its assertions on availability and the failure that it marks as fixed.
 pub(super) fn read<'t>(

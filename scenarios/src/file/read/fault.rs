@@ -5,6 +5,10 @@ mod what;
 
 use std::ops::Range;
 
+use fencepost_input::diagnostic::{Problem, line_of};
+use fencepost_input::key::Key;
+use fencepost_input::quantity::{self, Span};
+use fencepost_input::section::{Entry, Reader, Section, tables};
 use fencepost_sim::fault::{Fault, Target};
 
 use crate::definition::fault::fit::fits;
@@ -12,11 +16,7 @@ use crate::definition::fault::keys::{self, LASTS, PRESET, WHAT, names_of_all};
 use crate::definition::fault::kinds::{self, End, FaultKindInfo};
 use crate::definition::fault::scene::Scene;
 use crate::definition::fault::{Number, Template, presets};
-use crate::file::diagnostic::{Problem, line_of};
 use crate::file::read::numbers::Scope;
-use crate::file::read::section::{Entry, Reader, Section, tables};
-use crate::syntax::key::Key;
-use crate::syntax::quantity::{self, Span};
 
 /// A parsed fault and its 1-based line.
 pub(crate) struct Read {

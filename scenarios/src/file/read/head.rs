@@ -3,25 +3,24 @@
 use std::ops::Range;
 
 use fencepost_checker::history::FenceMode;
+use fencepost_input::diagnostic::{Problem, range_of_line};
+use fencepost_input::section::{Entry, Piece, Reader, Section, entries};
 use fencepost_models::catalogue::{self, WORKLOADS};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::workload::{Pace, WorkloadInfo};
 use toml::de::DeValue;
 
 use super::numbers::whole;
-use super::section::{Entry, Piece, Reader, Section, entries};
 use crate::definition::expectation::{Count, Party};
 use crate::definition::fault::Template;
 use crate::definition::fault::strike::why_none_fires;
+use crate::definition::fence_names::fence_labels;
 use crate::definition::focus::Focus;
-use crate::definition::keys;
 use crate::definition::scenario::{FORMAT, SEEDS_DEFAULT, SEEDS_MAX, Seeds, applies, rows};
-use crate::file::diagnostic::{Problem, range_of_line};
+use crate::definition::unknown_lock::Advice;
+use crate::definition::{keys, lock_names};
 use crate::file::read::fault::Read as FaultRead;
 use crate::file::read::report_unknown_lock;
-use crate::syntax::fence_names::fence_labels;
-use crate::syntax::lock_names;
-use crate::syntax::unknown_lock::Advice;
 
 /// The values of the top-level keys. The fields of `Scenario` with the same names describe them.
 pub(super) struct Head {

@@ -3,17 +3,17 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use fencepost_input::bound::Bound;
+use fencepost_input::diagnostic::Problem;
+use fencepost_input::nearest::did_you_mean;
+use fencepost_input::quantity::{self, INTEGER_MAX, Kind, QuantityError, Span};
+use fencepost_input::section::{Entry, Piece, Reader, entries, type_name};
 use fencepost_models::client::lock::LockInfo;
 use toml::de::{DeInteger, DeValue};
 
-use super::section::{Entry, Piece, Reader, entries, type_name};
 use crate::definition::fault::Number;
 use crate::definition::parameters::{self, Drawn, Origin, Parameter, Parameters};
 use crate::definition::template;
-use crate::file::diagnostic::Problem;
-use crate::syntax::bound::Bound;
-use crate::syntax::nearest::did_you_mean;
-use crate::syntax::quantity::{self, INTEGER_MAX, Kind, QuantityError, Span};
 
 /// The contents of a `[parameters]` table.
 pub(crate) struct Written {

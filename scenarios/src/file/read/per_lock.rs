@@ -3,22 +3,22 @@
 
 use std::collections::BTreeSet;
 
+use fencepost_input::diagnostic::Problem;
+use fencepost_input::key;
+use fencepost_input::section::{Entry, Reader, Section, tables};
 use fencepost_models::catalogue::WORKLOADS;
 use fencepost_models::client::lock::LockInfo;
 
 use super::head::{self, Head};
 use super::numbers::{self, Scope};
-use super::section::{Entry, Reader, Section, tables};
 use crate::definition::explanation::{Counterexample, Explanation};
 use crate::definition::fault::scene::Scene;
 use crate::definition::keys::per_lock;
+use crate::definition::lock_names::locks_named;
 use crate::definition::parameters::Parameters;
 use crate::definition::setup::Setup;
-use crate::file::diagnostic::Problem;
 use crate::file::read::fault::read as read_faults;
 use crate::file::read::report_unknown_lock;
-use crate::syntax::key;
-use crate::syntax::lock_names::locks_named;
 
 /// The scenario-wide values that a setup inherits.
 pub(super) struct Inherited<'a, 't> {

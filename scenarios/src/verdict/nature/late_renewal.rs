@@ -11,9 +11,8 @@
 //! ```
 
 use fencepost_checker::history::{End, EndCause, Entry, Event, F, Hold, Op};
+use fencepost_input::quantity::{SECOND, nanos};
 use fencepost_models::harness::config::RunConfig;
-
-use crate::syntax::quantity::{SECOND, nanos};
 
 /// The longest time for which a follower keeps a renewal to itself.
 const REPORT_NS: i64 = SECOND;

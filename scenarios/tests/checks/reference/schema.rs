@@ -2,6 +2,9 @@
 //!
 //! It uses only features common to JSON Schema draft 4 and later drafts, because TOML editors support no more.
 
+use fencepost_input::bound::Bound;
+use fencepost_input::key::{Absent, Key, Names, Value as ValueType};
+use fencepost_input::quantity::{INTEGER_MAX, Kind, Span};
 use fencepost_linear::duration::UNITS;
 use fencepost_models::base::aims::NodeCount;
 use fencepost_models::catalogue::{ALIASES, FENCES, LOCKS, WORKLOADS, libraries};
@@ -13,13 +16,10 @@ use fencepost_scenarios::definition::fault::keys::{
 use fencepost_scenarios::definition::fault::kinds::{self, CAUSES, FaultKindInfo, SHAPES};
 use fencepost_scenarios::definition::fault::presets;
 use fencepost_scenarios::definition::fault::scene::Scene;
+use fencepost_scenarios::definition::fence_names::fence_labels;
 use fencepost_scenarios::definition::keys::per_lock::{EXPLANATION, SETUP};
 use fencepost_scenarios::definition::keys::{FIXED, HEAD, JUDGED, SEEDS_OF_OTHERS, SELECTING};
 use fencepost_scenarios::definition::parameters::{KNOWN, KnownParameter};
-use fencepost_scenarios::syntax::bound::Bound;
-use fencepost_scenarios::syntax::fence_names::fence_labels;
-use fencepost_scenarios::syntax::key::{Absent, Key, Names, Value as ValueType};
-use fencepost_scenarios::syntax::quantity::{INTEGER_MAX, Kind, Span};
 use serde_json::{Map, Value, json};
 
 pub fn schema() -> Value {

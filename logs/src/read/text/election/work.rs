@@ -16,11 +16,11 @@
 use std::collections::BTreeSet;
 use std::hash::BuildHasher;
 
+use fencepost_input::pattern::pattern;
 use rustc_hash::FxBuildHasher;
 
 use super::super::unused::without_times;
 use super::{Ends, Entry, Step, is_well_after};
-use crate::pattern::pattern;
 use crate::read::meaning::is_level;
 
 /// The part that a writer plays in the election.
@@ -61,7 +61,7 @@ impl Explanation {
 
 /// The statement in the program that has written a line.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::read::text) struct Kind {
+pub(crate) struct Kind {
     /// A hash of the place in the code and the first word, which identifies the statement.
     id: u64,
     /// Whether it reports an error, or is about the election or the connection to the API server.
@@ -74,7 +74,7 @@ pub(in crate::read::text) struct Kind {
 
 /// Identifies the statement that has written a line, by the place in the code that klog names and by the
 /// first word after it: `sync.go:42]` and `Reconciled` in `I0304 09:00:10.000000 7 sync.go:42] Reconciled x`.
-pub(in crate::read::text) fn kind_of(text: &str) -> Kind {
+pub(crate) fn kind_of(text: &str) -> Kind {
     /// Later words describe the object of the line, as in `Deleted a machine after a failed health check`.
     const OPENING_WORDS: usize = 3;
     let place = pattern!(r"[A-Za-z_]+\.go:[0-9]+\]").find(text);

@@ -18,12 +18,12 @@
 
 use std::collections::BTreeMap;
 
+use fencepost_input::pattern::pattern;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::keys::{expiry_us, host};
 use super::{Command, Operation};
 use crate::history::forced::ForcedUnlock;
-use crate::pattern::pattern;
 
 /// Number of recent steps on a key among which the owner of a script is sought. It bounds the work for each
 /// request.

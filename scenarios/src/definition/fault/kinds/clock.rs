@@ -1,13 +1,13 @@
 //! The clock faults in the table of fault kinds: their names, keys and descriptions. `sim` implements them.
 
+use fencepost_input::bound::Bound;
+use fencepost_input::key::Absent::{Default, Refused};
+use fencepost_input::key::{Key, number};
+use fencepost_input::quantity::{DURATION_MAX, Kind, MS, Span};
 use fencepost_sim::fault::FaultKind;
 
 use super::{End, FaultKindInfo, Needs};
 use crate::definition::fault::keys::{duration, integer};
-use crate::syntax::bound::Bound;
-use crate::syntax::key::Absent::{Default, Refused};
-use crate::syntax::key::{Key, number};
-use crate::syntax::quantity::{DURATION_MAX, Kind, MS, Span};
 
 const HOUR: i64 = 3_600_000 * MS;
 

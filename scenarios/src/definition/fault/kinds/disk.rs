@@ -1,11 +1,11 @@
 //! The disk faults in the table of fault kinds: their names, keys and descriptions. `sim` implements them.
 
+use fencepost_input::key::Absent::Refused;
+use fencepost_input::key::{Key, number};
 use fencepost_sim::fault::FaultKind;
 
 use super::{End, FaultKindInfo, Needs};
 use crate::definition::fault::keys::duration;
-use crate::syntax::key::Absent::Refused;
-use crate::syntax::key::{Key, number};
 
 const SLOWER: Key = number(duration("by", 0), Refused, "the latency added to each `fsync`", "\"2s\"");
 

@@ -1,12 +1,12 @@
 //! The network faults in the table of fault kinds: their names, keys and descriptions. `sim` implements them.
 
+use fencepost_input::key::Absent::{Default, Refused};
+use fencepost_input::key::{Key, Names, Value, key, number};
+use fencepost_input::quantity::MS;
 use fencepost_sim::fault::{FaultKind, Shape};
 
 use super::{End, FaultKindInfo, Needs, PLACEHOLDER, word};
 use crate::definition::fault::keys::{count, duration};
-use crate::syntax::key::Absent::{Default, Refused};
-use crate::syntax::key::{Key, Names, Value, key, number};
-use crate::syntax::quantity::MS;
 
 pub const TO: Key = key(
     "to",

@@ -1,9 +1,9 @@
 //! The process and host faults in the table of fault kinds: their names, keys and descriptions. `sim` implements them.
 
+use fencepost_input::key::{Key, Names, Value};
 use fencepost_sim::fault::{FaultKind, PauseCause};
 
 use super::{End, FaultKindInfo, Needs, word};
-use crate::syntax::key::{Key, Names, Value};
 
 /// `cause` of a pause.
 pub const CAUSE: Key = word(

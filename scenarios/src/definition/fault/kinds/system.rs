@@ -26,6 +26,6 @@ pub(super) static KINDS: LazyLock<Vec<FaultKindInfo>> = LazyLock::new(|| {
 });
 
 /// Returns the declaration of a system's fault, or `None` for a kind that can hit any system.
-pub(crate) fn of_system<N>(what: &FaultKind<N>) -> Option<&'static SystemFault> {
+pub fn of_system<N>(what: &FaultKind<N>) -> Option<&'static SystemFault> {
     what.system_kind().map(system_fault)
 }

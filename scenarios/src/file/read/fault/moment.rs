@@ -1,16 +1,16 @@
 //! Parses the trigger of a fault: a time, an event or a code point.
 
+use fencepost_input::diagnostic::Problem;
+use fencepost_input::distinct::distinct;
+use fencepost_input::key::names;
+use fencepost_input::quantity::Span;
+use fencepost_input::section::{Entry, Piece, Section};
 use fencepost_sim::fault::Trigger;
 use toml::de::DeValue;
 
 use super::FaultParser;
 use crate::definition::fault::Number;
 use crate::definition::fault::keys::{self, EVENT_KEYS, POINT_KEYS};
-use crate::file::diagnostic::Problem;
-use crate::file::read::section::{Entry, Piece, Section};
-use crate::syntax::distinct::distinct;
-use crate::syntax::key::names;
-use crate::syntax::quantity::Span;
 
 /// The accepted forms of `at`, for error messages.
 const AT: &str =
@@ -83,7 +83,7 @@ impl<'t> FaultParser<'_, 't, '_> {
             let help = if events.iter().any(|(name, _)| *name == event.text) {
                 Some(format!("did you mean `first-{}`?", event.text))
             } else {
-                crate::syntax::nearest::did_you_mean(event.text, known.iter().map(String::as_str))
+                fencepost_input::nearest::did_you_mean(event.text, known.iter().map(String::as_str))
             };
             let help = help.map(|suggestion| suggestion + " ").unwrap_or_default();
             let message = format!("cannot parse `{}`", event.text);

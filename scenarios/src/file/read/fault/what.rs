@@ -1,14 +1,14 @@
 //! Parses the kind-specific keys of a fault. Numeric keys are driven by the table of kinds.
 
+use fencepost_input::diagnostic::Problem;
+use fencepost_input::key::Key;
+use fencepost_input::quantity::Span;
 use fencepost_sim::action::Action;
 use fencepost_sim::fault::{FaultKind, Target};
 
 use super::FaultParser;
 use crate::definition::fault::Number;
 use crate::definition::fault::kinds::{CAUSES, FaultKindInfo, SHAPES};
-use crate::file::diagnostic::Problem;
-use crate::syntax::key::Key;
-use crate::syntax::quantity::Span;
 
 impl FaultParser<'_, '_, '_> {
     /// Reads the keys of one kind of fault. Returns `None` after an error.

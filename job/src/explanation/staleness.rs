@@ -1,0 +1,100 @@
+//! Finds the stale reads of a failed run, by comparing their answers with those of a serial run.
+//!
+//! ```text
+//!                                    in the race    after the other instance
+//! SELECT price FROM products         1900           1900
+//! SELECT id, used FROM quotas        1, 7341        1, 7342         stale: used = 7341
+//! ```
+//!
+//! Most stale reads do no harm. `cause` finds the one that does by experiment.
+
+use std::collections::BTreeSet;
+
+use fencepost_servers::wire::returned::{Returned, UNREAD};
+
+use super::access::Verb;
+use super::cycle::{History, Operation};
+use crate::record::exchange::Exchange;
+use crate::record::mask::Mask;
+use crate::result::StaleValue;
+
+/// The most values that are shown of one read.
+const VALUES_MAX: usize = 3;
+
+/// A read whose answer is not the one that it gets once the other instance has finished.
+#[derive(Clone)]
+pub(crate) struct StaleAnswer {
+    /// The index of its exchange in the record.
+    pub(crate) index: usize,
+    /// The parts that differ. It is empty if they cannot be read.
+    pub(crate) values: Vec<StaleValue>,
+}
+
+/// Returns the stale reads of an instance, in order. `serial` has its requests when it runs after the other.
+///
+/// A time or a random ID differs between any two runs. If only such a value differs, or if the serial run lacks
+/// the read, it counts only if the other instance has written data of that name meanwhile.
+pub(crate) fn stale_answers(
+    history: &History<'_>,
+    reader: usize,
+    serial: &[Exchange],
+    mask: &Mask,
+) -> Vec<StaleAnswer> {
+    let overlapped: BTreeSet<usize> = history.stale_reads().iter().map(|stale| stale.read.index).collect();
+    let stale_answer = |read: &Operation<'_>| {
+        let (index, sent) = (read.index, read.sent);
+        let Some(expected) = serial.iter().find(|other| other.id == sent.id) else {
+            return overlapped.contains(&index).then(|| StaleAnswer { index, values: Vec::new() });
+        };
+        let mut values = differing(read, expected);
+        let is_certain = |value: &StaleValue| mask.text(&value.serial) != mask.text(&value.actual);
+        let is_unread =
+            sent.returned.iter().flat_map(|returned| returned.rows.concat()).any(|value| value == UNREAD);
+        if values.iter().any(is_certain) {
+            values.retain(is_certain);
+        } else if !overlapped.contains(&index) || values.is_empty() && !is_unread {
+            return None;
+        }
+        values.truncate(VALUES_MAX);
+        Some(StaleAnswer { index, values })
+    };
+    let is_read = |operation: &&Operation<'_>| {
+        (operation.sent.instance, operation.access.verb) == (reader, Verb::Read)
+            && operation.sent.ended.is_some()
+    };
+    let mut answers: Vec<_> = history.operations.iter().filter(is_read).filter_map(stale_answer).collect();
+    // A join is one read of several tables.
+    answers.dedup_by_key(|answer| answer.index);
+    answers
+}
+
+/// Returns the parts of a read's answer that another answer has otherwise.
+fn differing(read: &Operation<'_>, expected: &Exchange) -> Vec<StaleValue> {
+    let value = |name: &str, actual: &String, serial: &String| {
+        (actual != serial).then(|| StaleValue {
+            name: name.to_owned(),
+            actual: actual.clone(),
+            serial: serial.clone(),
+        })
+    };
+    let Some((own, other)) = read.sent.returned.as_ref().zip(expected.returned.as_ref()) else {
+        let key = if read.sent.server.is_database() { "" } else { &read.access.place };
+        return Vec::from_iter(value(key, &read.sent.response, &expected.response));
+    };
+    if own.count != other.count {
+        return Vec::from_iter(value("", &size_of(own), &size_of(other)));
+    }
+    // PostgreSQL calls the column of an expression `?column?`.
+    let name =
+        |index: usize| own.columns.get(index).filter(|name| *name != "?column?").map_or("", String::as_str);
+    let cells = own.rows.iter().zip(&other.rows).flat_map(|(own, other)| own.iter().zip(other).enumerate());
+    cells.filter_map(|(index, (actual, serial))| value(name(index), actual, serial)).collect()
+}
+
+fn size_of(returned: &Returned) -> String {
+    match returned.count {
+        0 => "no row".to_owned(),
+        1 => "1 row".to_owned(),
+        count => format!("{count} rows"),
+    }
+}

@@ -1,0 +1,241 @@
+//! Reviews one design: runs it without a fault and under the headline faults, searches for failures that those
+//! missed, and then for the smallest change that passes all of it. Every budget is a count, so a review does not
+//! depend on the machine or the number of threads.
+
+mod advice;
+mod aimed;
+mod assessment;
+mod counterexample;
+mod defaults;
+pub mod diagnosis;
+pub(crate) mod events;
+mod failover;
+mod fix;
+mod json;
+mod liveness;
+mod repeated_token;
+pub mod report;
+mod runs;
+mod search;
+mod sizing;
+mod standstill;
+mod steering;
+mod stopped_holder;
+#[cfg(test)]
+mod tests;
+pub mod verdict;
+
+use fencepost_reports::exit::Exit;
+use fencepost_scenarios::execution::runner::{Options, RunError};
+use fencepost_scenarios::experiment::ExperimentError;
+use fencepost_scenarios::file::overrides::SetError;
+use thiserror::Error;
+
+use crate::hunt::HuntError;
+use events::Events;
+use verdict::ranking::Rank;
+
+pub use assessment::{Assessment, Failure};
+use fencepost_scenarios::design::Design;
+pub use fix::{Advisor, Candidate};
+pub use liveness::StallSource;
+pub use search::Witness;
+pub use sizing::{Exposure, LeaseRisk, leases_for, size_lease};
+pub use verdict::outcome::{FaultTest, HEADLINES, Outcome};
+pub use verdict::ranking::Advantage;
+pub use verdict::{Condition, Defect};
+
+/// The test results of a design and of the changes to it.
+#[derive(Clone, Debug)]
+pub struct Review {
+    /// The design as it was given.
+    pub original: Assessment,
+    /// The smallest tested change that passed. `None` if none did, or none was needed.
+    pub fix: Option<Candidate>,
+    /// The changes that did not pass, in the order tried.
+    pub rejected: Vec<Candidate>,
+    /// The other approaches that passed, such as a row lock. They are tested only if the design needs a fix.
+    pub alternatives: Vec<Candidate>,
+    /// The effects of everyday events on the [best](Review::best) design.
+    pub(crate) events: Events,
+    /// The defaults on which the original design's outages depend, as `key=value`.
+    decisive_timers: Vec<String>,
+    /// Whether the searches were stopped, so that only the failures found so far are known.
+    pub(crate) is_interrupted: bool,
+}
+
+/// An error that ends a review.
+#[derive(Debug, Error)]
+pub enum ReviewError {
+    /// The design is invalid. The message says why.
+    #[error("{0}")]
+    Invalid(String),
+
+    /// The hunt cannot be prepared.
+    #[error(transparent)]
+    Hunt(#[from] HuntError),
+    /// A run failed.
+    #[error(transparent)]
+    Run(#[from] RunError),
+    /// The stop flag was set.
+    #[error("interrupted")]
+    Interrupted,
+}
+
+impl From<SetError> for ReviewError {
+    fn from(error: SetError) -> Self {
+        ReviewError::Invalid(error.to_string())
+    }
+}
+
+impl From<ExperimentError> for ReviewError {
+    fn from(error: ExperimentError) -> Self {
+        match error {
+            ExperimentError::Invalid(why) => ReviewError::Invalid(why),
+            ExperimentError::Run(error) => ReviewError::Run(error),
+            ExperimentError::Interrupted => ReviewError::Interrupted,
+        }
+    }
+}
+
+/// The point at which a review stops. The searches for changes take most of its time, and few tests need them all.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Stage {
+    /// After the verdict on the design as it was given.
+    Original,
+    /// At the first change that passes.
+    Fix,
+    /// After the other approaches too.
+    Whole,
+}
+
+impl Review {
+    /// Reviews a design. `progress` receives each variant of it before that is tested.
+    ///
+    /// # Errors
+    /// [`ReviewError`].
+    pub fn run(
+        design: &Design,
+        advisor: Advisor,
+        options: &Options,
+        progress: &dyn Fn(&Design),
+    ) -> Result<Review, ReviewError> {
+        let review = Review::until_stopped(design, advisor, options, progress)?;
+        if review.is_interrupted { Err(ReviewError::Interrupted) } else { Ok(review) }
+    }
+
+    /// Reviews a design like [`Review::run`], but an interruption after the scripted tests keeps what is known, if that
+    /// includes a defect.
+    pub fn until_stopped(
+        design: &Design,
+        advisor: Advisor,
+        options: &Options,
+        progress: &dyn Fn(&Design),
+    ) -> Result<Review, ReviewError> {
+        progress(design);
+        let mut review = Review::scripted(design, options)?;
+        match review.complete(Stage::Whole, advisor, options, progress) {
+            // Clean results mean little until the searches have tried to refute them.
+            Err(ReviewError::Interrupted) if review.original.needs_fix() => {
+                Ok(Review { is_interrupted: true, ..review })
+            }
+            result => result.map(|()| review),
+        }
+    }
+
+    /// Reviews a design like [`Review::run`], but only up to `stage`.
+    pub fn up_to(
+        stage: Stage,
+        design: &Design,
+        advisor: Advisor,
+        options: &Options,
+    ) -> Result<Review, ReviewError> {
+        let mut review = Review::scripted(design, options)?;
+        review.complete(stage, advisor, options, &|_| {})?;
+        Ok(review)
+    }
+
+    /// Runs only the first stage of a review: the scripted tests. A clean result is not yet a pass.
+    pub fn scripted(design: &Design, options: &Options) -> Result<Review, ReviewError> {
+        let original = Assessment::of_headlines(design, true, options)?;
+        let (rejected, alternatives, events, decisive_timers) = Default::default();
+        Ok(Review {
+            original,
+            fix: None,
+            rejected,
+            alternatives,
+            events,
+            decisive_timers,
+            is_interrupted: false,
+        })
+    }
+
+    /// Runs the stages after the scripted tests: the searches, the search for a fix, and the everyday events.
+    fn complete(
+        &mut self,
+        stage: Stage,
+        advisor: Advisor,
+        options: &Options,
+        progress: &dyn Fn(&Design),
+    ) -> Result<(), ReviewError> {
+        self.original.search_stalls(options)?;
+        self.original.run_hunt(options)?;
+        self.original.challenge(None, options)?;
+        self.original.is_searched = true;
+        self.decisive_timers = self.original.decisive_timers(options);
+        if self.original.needs_fix() && stage > Stage::Original {
+            self.search(stage, advisor, options, progress)?;
+        }
+        if !self.best().evidence().is_broken_at_rest() {
+            self.events = Events::of(&self.best().design, options)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the results with the fix if there is one, and otherwise those of the original design.
+    pub fn best(&self) -> &Assessment {
+        self.fix.as_ref().map_or(&self.original, |fix| &fix.assessment)
+    }
+
+    /// Returns why this design ranks above `other`, or `None` if it does not.
+    pub fn advantage_over(&self, other: &Review) -> Option<Advantage> {
+        self.rank().advantage(other.rank())
+    }
+
+    fn rank(&self) -> Rank {
+        let changes = self.fix.as_ref().map_or(0, |fix| fix.changes.len());
+        Rank::new(self.original.evidence(), self.best().evidence(), changes)
+    }
+
+    /// Returns `true` if a review was stopped during its searches.
+    pub fn is_interrupted(&self) -> bool {
+        self.is_interrupted
+    }
+
+    /// Returns the defaults on which the original design's outages depend, as `key=value`.
+    pub fn decisive_timers(&self) -> &[String] {
+        &self.decisive_timers
+    }
+
+    /// Returns the effects of everyday events on a review's design, with its fix if it has one.
+    pub fn events(&self) -> Events {
+        self.events
+    }
+}
+
+/// Returns all reviews, the best design first.
+pub fn ranked(reviews: &[Review]) -> Vec<&Review> {
+    let mut ranked = Vec::from_iter(reviews);
+    ranked.sort_by_key(|review| review.rank());
+    ranked
+}
+
+/// Returns the best design that passes, with its fix if it needs one.
+pub fn recommended(reviews: &[Review]) -> Option<&Review> {
+    ranked(reviews).into_iter().find(|review| review.best().exit() == Exit::AsExpected)
+}
+
+/// Returns the exit status of several reviews, which judges the designs without their fixes.
+pub fn exit(reviews: &[Review]) -> Exit {
+    reviews.iter().map(|review| review.original.exit()).fold(Exit::AsExpected, Exit::and)
+}

@@ -1,0 +1,530 @@
+//! Runs the scripted tests and the hunt for one variant of a design, and holds the results. `verdict` decides what they
+//! mean.
+//!
+//! The scripted tests are a run without a fault, called *at rest*, and the *headline* faults: a pause, a clock step, a
+//! failover and a power loss. `search` and `liveness` add the results of their searches to the same [`Assessment`].
+
+use fencepost_checker::analysis::Promise;
+use fencepost_models::harness::run::run_compact;
+use fencepost_reports::exit::Exit;
+use fencepost_reports::verdict::Verdict;
+use fencepost_scenarios::advice::safeguards::no_mistake;
+use fencepost_scenarios::definition::fault::PAUSE;
+use fencepost_scenarios::definition::scenario::{Row, Scenario};
+use fencepost_scenarios::design::outage::Outage;
+use fencepost_scenarios::design::{Design, Test};
+use fencepost_scenarios::execution::row::Example;
+use fencepost_scenarios::execution::runner::{Options, judge};
+use fencepost_scenarios::experiment::SEEDS;
+use fencepost_scenarios::experiment::ends::{self, ends, with_skewed_clocks};
+use fencepost_scenarios::experiment::fitting::{outlasting, scaled};
+use fencepost_scenarios::experiment::probe::Probe;
+use fencepost_scenarios::experiment::server_loss::with_kills;
+use fencepost_scenarios::file::change::Change;
+use fencepost_scenarios::verdict::attribution::NeededSetting;
+use fencepost_scenarios::verdict::server_loss::Fate;
+use fencepost_scenarios::verdict::trial::Baseline;
+use fencepost_scenarios::verdict::{Case, Cause, Claim, Remedy};
+use fencepost_sim::fault::FaultKind;
+
+use super::failover::run_forms;
+use super::runs::{finished, run_seeds};
+use super::stopped_holder::mid_operation;
+use super::{Condition, Defect, FaultTest, Outcome, ReviewError, StallSource, Witness};
+use crate::hunt::{Budget, Counterexample, Hunt, Property, Report};
+use crate::review::runs::hunt_of;
+use crate::review::verdict::{Evidence, Searched};
+use crate::shard::Shard;
+
+/// The bounds on the number of trials with which a hunt starts.
+const TRIALS_MIN: u64 = 64;
+const TRIALS_MAX: u64 = 1_000;
+/// A hunt that has found nothing continues to three times its length, up to this many trials.
+const CLEAN_TRIALS_MAX: u64 = 1_500;
+/// The budget of a hunt on a cluster, in trials × servers × seconds of lease. Heartbeats dominate its cost.
+const CLUSTER_BUDGET: u64 = 30_000;
+
+/// The test results of one design.
+#[derive(Clone, Debug)]
+pub struct Assessment {
+    /// The design that was tested.
+    pub design: Design,
+    /// The lease that the service grants, in nanoseconds. Zero if the lock has none.
+    pub lease_ns: u64,
+    /// Whether the lease is not renewed, and a job can outlast it.
+    pub is_outlasted: bool,
+    /// The results without a fault.
+    pub baseline: FaultTest,
+    /// The results of the [`HEADLINES`](super::HEADLINES), in order.
+    pub faults: Vec<FaultTest>,
+    /// The failures that the search for other forms of those faults, and for known ones, has found.
+    pub witnesses: Vec<Witness>,
+    /// The number of runs in that search.
+    pub searched_runs: u64,
+    /// The short hunt for data anomalies. `None` for a change that was rejected without one.
+    pub hunt: Option<Report>,
+    /// Whether a second hunt, for a design that relies on tokens, found one that failed to increase.
+    pub hunt_broke_tokens: bool,
+    /// The short hunt for liveness failures. `None` if the design failed without one.
+    pub liveness_hunt: Option<Report>,
+    /// The cause of the design's liveness failure, or else of an outage that is long or near the limit, with the
+    /// changes that shortened it in one run.
+    pub outage_remedy: Option<Remedy>,
+    /// The number of trials with which each hunt starts.
+    pub trials: u64,
+    /// The outage after the holder's host dies. `None` if no client ever held the lock.
+    pub outage: Option<Outage>,
+    /// Whether that outage includes a tick that is skipped although the dead holder's lease has run out.
+    pub skips_tick: bool,
+    /// The diagnosis of the failure without a fault, if there is one and its cause is known.
+    pub cause_at_rest: Option<Cause>,
+    /// The design's settings that this failure needs.
+    pub(crate) settings_at_rest: Vec<NeededSetting>,
+    /// Whether the holder was also made to die in the middle of its operations on the lock.
+    pub tested_death_mid_operation: bool,
+    /// The longest wait for the lock of a paused holder.
+    takeover: Option<Outage>,
+    /// The runs behind `outage` and `takeover`, if their worst case is in the middle of an operation on the lock.
+    pub(super) death_mid_operation: Option<Failure>,
+    pub(super) pause_mid_operation: Option<Failure>,
+    /// The end of the design's ranges at which `outage` was measured, if it is longest there.
+    pub(super) slowest_end: Option<Design>,
+    /// The forms of the failover test, which measure the outage after the loss of a server.
+    pub(super) failovers: Vec<FaultTest>,
+    /// The runs behind `hunt_broke_tokens`.
+    pub(super) token_breaks: Vec<Counterexample>,
+    /// The timers that end the outage of `outage_remedy`, as `key=value`.
+    pub(super) outage_timers: Vec<String>,
+    /// Whether a search, or a test at an end of the design's ranges, led to two holders.
+    pub(super) search_overlapped: bool,
+    /// Whether the client may repeat a write in a way that no run has provoked.
+    pub(super) has_untried_retry: bool,
+    /// Whether every search has ended.
+    pub(super) is_searched: bool,
+    /// The hunt for data anomalies. `search` also builds and runs its trials with it.
+    pub(super) prepared: Hunt,
+}
+
+/// A run with a data anomaly, or one that goes wrong without a fault.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    /// A built-in scenario, or a counterexample from a search.
+    pub scenario: Scenario,
+    /// The lock, fence and workload.
+    pub row: Row,
+    /// The seed and the finding.
+    pub example: Example,
+}
+
+impl Failure {
+    /// Returns the changes that address the cause of this failure and fix this run, smallest first.
+    pub fn fixes(&self) -> Vec<Change> {
+        self.remedy().map(|remedy| remedy.fixes).unwrap_or_default()
+    }
+
+    fn remedy(&self) -> Option<Remedy> {
+        self.diagnosed(|case| {
+            Remedy::of(case, case.finding(self.example.finding).map(|(_, finding)| finding))
+        })
+    }
+
+    /// Diagnoses the lack of progress in this run, even if it also has a finding.
+    pub(super) fn stall_remedy(&self) -> Option<Remedy> {
+        self.diagnosed(|case| Remedy::of(case, None))
+    }
+
+    /// Repeats the run, and passes it to `diagnose`.
+    pub(super) fn diagnosed<T>(&self, diagnose: impl Fn(&Case<'_>) -> Option<T>) -> Option<T> {
+        let config = self.scenario.run_config(self.row, self.example.seed);
+        let output = run_compact(&config);
+        let result = judge(&config, &output).ok()?;
+        diagnose(&Case::simulated(Baseline::new(&self.scenario, &config, &result), &output))
+    }
+}
+
+impl Assessment {
+    /// Runs every scripted test, within the design's ranges and at their ends.
+    ///
+    /// `is_given` is `true` for the design as the user gave it. A candidate fix skips the remaining tests once it has
+    /// corrupted the data, because only its defect is of interest.
+    pub(super) fn of_headlines(
+        design: &Design,
+        is_given: bool,
+        options: &Options,
+    ) -> Result<Assessment, ReviewError> {
+        let (prepared, probe) = (hunt_of(&design, Property::Data)?, Probe::new(design, options.stop)?);
+        let takeover = probe.outage(&PAUSE)?;
+        let mut assessment = Assessment::scripted(design, &probe, takeover, SEEDS, prepared, options)?;
+        assessment.stop_holder(&probe)?;
+        let goes_on = |assessment: &Assessment| is_given || !assessment.evidence().corrupts_data();
+        // The outages of a lock that does not work say nothing about its servers, unless a limit asks for them.
+        let is_relevant = design.max_outage_ns().is_some() || !assessment.evidence().is_broken_at_rest();
+        if is_relevant && goes_on(&assessment) {
+            assessment.failovers = run_forms(design, &probe, SEEDS, &assessment.prepared, options)?;
+        }
+        for test in &mut assessment.faults {
+            assessment.failovers.iter().for_each(|form| test.record_form(form));
+        }
+        assessment.run_skewed(design, &probe, options)?;
+        for end in ends(design)? {
+            if assessment.evidence().is_broken_at_rest() || !goes_on(&assessment) {
+                break;
+            }
+            let (probe, prepared) = (Probe::new(&end, options.stop)?, assessment.prepared.clone());
+            // The probe has already stopped the holder in jobs of every length.
+            let has_other_timers = ends::ranges(design).any(|range| range.name != ends::WORK);
+            let takeover = if has_other_timers { probe.outage(&PAUSE)? } else { takeover };
+            let mut other = Assessment::scripted(&end, &probe, takeover, ends::SEEDS, prepared, options)?;
+            if has_other_timers {
+                other.stop_holder(&probe)?;
+            }
+            if has_other_timers || design.max_outage_ns().is_some() {
+                other.failovers = run_forms(&end, &probe, ends::SEEDS, &other.prepared, options)?;
+            }
+            other.run_skewed(&end, &probe, options)?;
+            assessment.keep_worse(other);
+        }
+        if assessment.evidence().is_broken_at_rest() {
+            assessment.diagnose_at_rest(design, &probe, options)?;
+        }
+        assessment.provoke_retries(is_given, options)?;
+        assessment.diagnose_outage();
+        Ok(assessment)
+    }
+
+    /// Finds the cause of a failure without a fault, and those of the design's own settings that it needs.
+    fn diagnose_at_rest(
+        &mut self,
+        design: &Design,
+        probe: &Probe,
+        options: &Options,
+    ) -> Result<(), ReviewError> {
+        let failure = self.failures().next();
+        if let Some(Remedy { cause, mut settings, .. }) = failure.and_then(|failure| failure.remedy()) {
+            settings.retain(|setting| design.sets(&setting.given.name));
+            (self.cause_at_rest, self.settings_at_rest) = (Some(cause), settings);
+        }
+        // A fence can leave a mistake without a finding to diagnose, so run the design without the mistake.
+        let corrected = design.with(&no_mistake());
+        if let Some((mistake, corrected)) = design.mistake().zip(corrected) {
+            let scenario = scaled(Test::Calm, &corrected, probe, None)?;
+            let baseline = &run_seeds(&corrected, scenario, SEEDS, &self.prepared, options)?;
+            if !(Evidence { design: &corrected, baseline, ..self.evidence() }).is_broken_at_rest() {
+                self.cause_at_rest = Some(Cause::Mistake(mistake));
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs the design `seeds` times without a fault and under each of the [`HEADLINES`](super::HEADLINES). `takeover`
+    /// is the wait for the lock of a paused holder.
+    fn scripted(
+        design: &Design,
+        probe: &Probe,
+        takeover: Option<Outage>,
+        seeds: u64,
+        prepared: Hunt,
+        options: &Options,
+    ) -> Result<Assessment, ReviewError> {
+        let run = |scenario| run_seeds(design, scenario, seeds, &prepared, options);
+        let baseline = run(scaled(Test::Calm, design, probe, takeover)?)?;
+        let mut faults = Vec::new();
+        for name in Test::FAULTS {
+            let mut experiment = scaled(name, design, probe, takeover)?;
+            // A restart stands in for the failover. A power loss has a test of its own.
+            if experiment.lacks_replica {
+                experiment = with_kills(&experiment, design)?.unwrap_or(experiment);
+            }
+            let mut test = run(experiment)?;
+            // Blocked writes are an outage. The data is tested by work that outlasts it.
+            if test.result.writes_applied == 0 && test.result.jobs > 0 && baseline.result.writes_applied > 0 {
+                let blocks_lock = test.cut_off_outage_ns().is_some();
+                test =
+                    FaultTest { blocks_writes: true, blocks_lock, ..run(outlasting(test.into(), design)?)? };
+            }
+            faults.push(test);
+        }
+        let cost = if probe.servers > 1 { probe.servers * probe.lease.as_secs().max(20) } else { 1 };
+        Ok(Assessment {
+            design: design.clone(),
+            lease_ns: probe.lease.as_nanos() as u64,
+            baseline,
+            faults,
+            is_outlasted: probe.is_outlasted(),
+            witnesses: Vec::new(),
+            searched_runs: 0,
+            token_breaks: Vec::new(),
+            search_overlapped: false,
+            has_untried_retry: false,
+            is_searched: false,
+            hunt: None,
+            hunt_broke_tokens: false,
+            liveness_hunt: None,
+            outage_remedy: None,
+            outage_timers: Vec::new(),
+            outage: None,
+            skips_tick: false,
+            prepared,
+            trials: (CLUSTER_BUDGET / cost).clamp(TRIALS_MIN, TRIALS_MAX),
+            cause_at_rest: None,
+            settings_at_rest: Vec::new(),
+            takeover,
+            tested_death_mid_operation: false,
+            death_mid_operation: None,
+            pause_mid_operation: None,
+            slowest_end: None,
+            failovers: Vec::new(),
+        })
+    }
+
+    /// Measures the outages after the holder dies or pauses, during its job and in the middle of its operations.
+    fn stop_holder(&mut self, probe: &Probe) -> Result<(), ReviewError> {
+        let waited = probe.outage(&FaultKind::PowerOff)?;
+        // A scheduled job can wait for longer than the lock is held, if it skips a tick.
+        let scheduled = match waited {
+            Some(waited) => probe.scheduled_outage(&self.design, waited)?,
+            None => None,
+        };
+        let death = mid_operation(&self.design, probe, &FaultKind::PowerOff, scheduled.or(waited))?;
+        let pause = mid_operation(&self.design, probe, &PAUSE, self.takeover)?;
+        let (dead, paused);
+        (dead, self.death_mid_operation) = death.worst.unzip();
+        (paused, self.pause_mid_operation) = pause.worst.unzip();
+        self.outage = dead.or(scheduled).or(waited);
+        self.takeover = paused.or(self.takeover);
+        self.skips_tick = scheduled.is_some() && dead.is_none();
+        self.tested_death_mid_operation = death.is_tested;
+        Ok(())
+    }
+
+    /// Runs the design without a fault, with two clocks as far apart as its settings allow.
+    fn run_skewed(&mut self, design: &Design, probe: &Probe, options: &Options) -> Result<(), ReviewError> {
+        for scenario in with_skewed_clocks(design, probe)? {
+            if !self.evidence().is_broken_at_rest() {
+                self.keep_broken(run_seeds(design, scenario, SEEDS, &self.prepared, options)?);
+            }
+        }
+        Ok(())
+    }
+
+    /// Replaces the runs without a fault if these others fail.
+    fn keep_broken(&mut self, baseline: FaultTest) {
+        if (Evidence { baseline: &baseline, ..self.evidence() }).is_broken_at_rest() {
+            self.baseline = baseline;
+        }
+    }
+
+    /// Takes over each result that is worse at one end of the design's ranges.
+    fn keep_worse(&mut self, end: Assessment) {
+        self.keep_broken(end.baseline);
+        self.is_outlasted |= end.is_outlasted;
+        self.failovers.extend(end.failovers.into_iter().filter(|form| !form.result.lacks_fault()));
+        for (own, other) in self.faults.iter_mut().zip(end.faults) {
+            self.search_overlapped |= other.result.exclusion() == Verdict::Fail;
+            if other.is_worse_than(own) {
+                *own = other;
+            }
+        }
+        if end.takeover > self.takeover {
+            (self.takeover, self.pause_mid_operation) = (end.takeover, end.pause_mid_operation);
+        }
+        if end.outage > self.outage {
+            (self.outage, self.skips_tick) = (end.outage, end.skips_tick);
+            (self.death_mid_operation, self.slowest_end) = (end.death_mid_operation, Some(end.design));
+        }
+    }
+
+    /// Hunts for data anomalies and, if the design relies on tokens and has passed so far, for tokens that do not
+    /// increase.
+    pub(super) fn run_hunt(&mut self, options: &Options) -> Result<(), ReviewError> {
+        let start = |hunt: &Hunt| hunt.start(Budget::Trials(self.trials), Shard::WHOLE);
+        let mut report = finished(&self.prepared, start(&self.prepared), options)?;
+        if report.exit() == Exit::AsExpected {
+            let longer = Budget::Trials((3 * self.trials).min(CLEAN_TRIALS_MAX));
+            report = finished(&self.prepared, self.prepared.resume(report, longer, Shard::WHOLE)?, options)?;
+        }
+        self.hunt = Some(report);
+        // A short hunt finds a bad token far more often than the rare schedule in which that loses data.
+        if self.design.relies_on_tokens() && !self.needs_fix() {
+            let hunt = hunt_of(&self.design, Property::Contract)?;
+            let report = finished(&hunt, start(&hunt), options)?;
+            let breaks = report.findings.into_iter().filter(|finding| finding.breaks(Promise::Tokens));
+            self.token_breaks = breaks.map(|finding| finding.counterexample).collect();
+            self.hunt_broke_tokens = !self.token_breaks.is_empty();
+        }
+        Ok(())
+    }
+
+    /// Returns the results in the form that `verdict` judges.
+    pub(crate) fn evidence(&self) -> Evidence<'_> {
+        // An internal error in any search is reported as one of the hunt.
+        let has_error = self.witnesses.iter().any(|witness| witness.counterexample.error.is_some())
+            || self.liveness_hunt.as_ref().is_some_and(|report| report.exit() == Exit::OurFault);
+        let hunt = if has_error { Some(Exit::OurFault) } else { self.hunt.as_ref().map(Report::exit) };
+        let searched = Searched {
+            hunt,
+            has_loss: hunt == Some(Exit::Safety) || self.witnesses.iter().any(|witness| witness.is_loss),
+            has_overlap: self.search_overlapped,
+            has_untried_retry: self.has_untried_retry,
+            is_complete: self.is_searched,
+            has_stall: self.stall().is_some(),
+            has_bad_tokens: self.hunt_broke_tokens || self.witnesses.iter().any(|witness| !witness.is_loss),
+        };
+        let Assessment { design, baseline, faults, failovers, outage, .. } = self;
+        Evidence { design, baseline, faults, failovers, searched, outage: *outage, takeover: self.takeover }
+    }
+
+    /// Returns the outcome of the hunt, and of the known faults that belong to none of the
+    /// [`HEADLINES`](super::HEADLINES).
+    pub fn other_faults(&self) -> Outcome {
+        let witnesses = || self.witnesses.iter().filter(|witness| witness.test.is_none());
+        let searched = Searched {
+            has_loss: witnesses().any(|witness| witness.is_loss),
+            has_bad_tokens: self.hunt_broke_tokens || witnesses().next().is_some(),
+            ..self.evidence().searched
+        };
+        searched.outcome()
+    }
+
+    /// Returns the tests with this outcome.
+    pub fn faults_with(&self, outcome: Outcome) -> impl Iterator<Item = &FaultTest> {
+        self.faults.iter().filter(move |test| test.outcome == outcome)
+    }
+
+    /// Returns the reasons why the design does not pass, most severe first.
+    pub fn defects(&self) -> Vec<Defect> {
+        self.evidence().defects()
+    }
+
+    /// Returns the weakest claim of the tests that apply.
+    pub fn claim(&self) -> Claim {
+        self.evidence().claim()
+    }
+
+    /// Returns the claim of one of the tests, in the light of the model.
+    pub fn claim_of(&self, test: &FaultTest) -> Claim {
+        self.evidence().claim_of(test)
+    }
+
+    /// Returns the premises on which the results rest.
+    pub fn conditions(&self) -> Vec<Condition> {
+        self.evidence().conditions()
+    }
+
+    /// Returns the outages that a limit applies to, each with its test, or with `None` for a dead holder.
+    pub fn outages(&self) -> Vec<(Option<&FaultTest>, Outage)> {
+        self.evidence().outages().collect()
+    }
+
+    /// Returns the tests that `original` failed, and that do not apply to this design.
+    pub fn not_faced(&self, original: &Assessment) -> Vec<&FaultTest> {
+        let pairs = self.faults.iter().zip(&original.faults);
+        let is_skipped = |test: &FaultTest| matches!(test.outcome, Outcome::Inapplicable(_));
+        let is_missed = |(own, theirs): &(&FaultTest, &FaultTest)| {
+            // Two designs without a replica measure the same outages.
+            let has_same_outages = self.design.has_lock() && is_skipped(theirs);
+            let evidence = original.evidence();
+            is_skipped(own)
+                && (evidence.has_failed(theirs) || evidence.is_too_slow(theirs) && !has_same_outages)
+        };
+        pairs.filter(is_missed).map(|(own, _)| own).collect()
+    }
+
+    /// Returns the length of a pause that admits a second holder, in nanoseconds, if the tests had none so long.
+    pub fn untested_pause_ns(&self) -> Option<u64> {
+        let is_clean = self.faults_with(Outcome::NoneSeen).any(|fault| fault.test == Test::Pause);
+        self.takeover.filter(|takeover| is_clean && !takeover.is_open).map(|takeover| takeover.ns)
+    }
+
+    /// Returns `true` if a failover may exceed the team's limit, because its runs ended during the outage.
+    pub fn has_unmeasured_outage(&self) -> bool {
+        self.evidence().has_unmeasured_outage()
+    }
+
+    /// Returns `true` if the fence compares tokens, and the lock issued one that did not increase.
+    pub fn has_bad_tokens(&self) -> bool {
+        self.evidence().has_bad_tokens()
+    }
+
+    /// Returns `true` if a test led to two holders.
+    pub fn has_overlaps(&self) -> bool {
+        self.evidence().has_overlaps()
+    }
+
+    /// Returns `true` if the lock fails without a fault, although the data stayed correct.
+    pub fn hides_failure(&self) -> bool {
+        self.evidence().hides_failure()
+    }
+
+    /// Returns `false` if a client need not wait for the holder, in which case a short outage is no merit.
+    pub fn makes_others_wait(&self) -> bool {
+        self.evidence().makes_others_wait()
+    }
+
+    /// Returns `true` if the design or its runs violate an assumption on which the safety of the data rests.
+    pub fn is_unguarded(&self) -> bool {
+        self.defects().iter().any(|defect| defect.is_unguarded())
+    }
+
+    /// Returns `true` if the design has a defect of its own, as opposed to a gap in its tests.
+    pub fn needs_fix(&self) -> bool {
+        self.defects().iter().any(|defect| defect.needs_fix())
+    }
+
+    /// Returns the counterexamples of all searches, each with the name under which it is saved.
+    pub fn counterexamples(&self) -> impl Iterator<Item = (String, &Counterexample)> {
+        let hunted = self.hunt.iter().chain(&self.liveness_hunt).flat_map(|report| {
+            report.findings.iter().map(|finding| (report.file_name(finding), &finding.counterexample))
+        });
+        self.witnesses.iter().map(|witness| (witness.file.clone(), &witness.counterexample)).chain(hunted)
+    }
+
+    /// Returns a failing run without a fault if there is one, then one of each headline fault that has one, then
+    /// the counterexamples in which the data is corrupted or liveness fails, then a scripted liveness failure.
+    pub fn failures(&self) -> impl Iterator<Item = Failure> {
+        let row = self.design.row();
+        let of_test = move |test: &FaultTest, seed| Failure {
+            scenario: test.scenario.clone(),
+            row,
+            example: Example::of(seed),
+        };
+        let at_rest = self
+            .evidence()
+            .is_broken_at_rest()
+            .then(|| of_test(&self.baseline, self.baseline.result.first_example_seed().unwrap_or(0)));
+        let of_headlines =
+            self.faults.iter().filter_map(move |test| Some(of_test(test, test.result.first_harmed_seed()?)));
+        let of_searches = self.counterexamples().filter_map(move |(file, found)| {
+            let has_only_bad_token =
+                self.witnesses.iter().any(|witness| !witness.is_loss && witness.file == file);
+            if found.error.is_some() || has_only_bad_token {
+                return None;
+            }
+            let example = Example { seed: found.seed, finding: found.finding };
+            Some(Failure { scenario: found.parse(&file).ok()?, row, example })
+        });
+        let is_scripted = matches!(self.stall(), Some(StallSource::DeadHolder | StallSource::Test(_)));
+        let stalled = if is_scripted { self.outage_run() } else { None };
+        at_rest.into_iter().chain(of_headlines).chain(of_searches).chain(stalled)
+    }
+
+    /// Returns the exit status, which is [`Exit::AsExpected`] only if the design passes.
+    pub fn exit(&self) -> Exit {
+        self.evidence().exit()
+    }
+
+    /// Returns the team's settings that a design's failure without a fault needs.
+    pub fn settings_at_rest(&self) -> &[NeededSetting] {
+        &self.settings_at_rest
+    }
+
+    /// Returns the longest wait for the lock of a paused holder.
+    pub fn takeover(&self) -> Option<Outage> {
+        self.evidence().takeover
+    }
+
+    /// Returns the longest outage after one server meets this fate, with its test. `None` if that was not tested.
+    pub fn server_outage(&self, fate: Fate) -> Option<(&FaultTest, Outage)> {
+        self.evidence().server_outage(fate)
+    }
+}

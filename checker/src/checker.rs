@@ -108,7 +108,7 @@ impl Checker {
     }
 
     /// Processes the next entry, remembering its one-based source `line` for use in a [`Contradiction`].
-    pub fn push_line(&mut self, entry: &Entry, line: Option<u64>) {
+    pub(crate) fn push_line(&mut self, entry: &Entry, line: Option<u64>) {
         let debits = self.data.lists.observe(&entry.event).unwrap_or_default();
         if self.consistency.push(entry, debits, line) {
             self.jobs.push(&entry.event, debits, &self.data.lists);

@@ -61,7 +61,7 @@ pub struct Believed {
     /// The moment at which the worker was notified, or concluded, that it held the lock.
     pub from: Moment,
     /// Whether the belief began with the worker's own conclusion rather than an acknowledged acquire.
-    pub is_concluded: bool,
+    pub(crate) is_concluded: bool,
     /// The moment at which a notification or failed check showed the worker that it had lost the lock. `None`
     /// if that never happened, or if a later acknowledged renewal disproved it.
     pub learnt: Option<Moment>,

@@ -205,7 +205,7 @@ impl Blame {
 
 impl ClientBug {
     /// Returns a short description of the bug.
-    pub fn phrase(self) -> &'static str {
+    pub(crate) fn phrase(self) -> &'static str {
         match self {
             ClientBug::EndedAnothersTenure => "ended another holder's tenure",
             ClientBug::ExtendedAnothersTenure => "extended or took over another holder's tenure",
@@ -241,7 +241,7 @@ impl ClientBug {
 
 impl ServiceFault {
     /// Returns a short description of the violation.
-    pub fn phrase(self) -> &'static str {
+    pub(crate) fn phrase(self) -> &'static str {
         match self {
             ServiceFault::DoubleGrant => "granted the lock twice",
             ServiceFault::EarlyEnd(EndCause::Forgotten) => "lost a grant",
@@ -256,7 +256,7 @@ impl ServiceFault {
 
 impl TokenFault {
     /// Returns a short description of the defect.
-    pub fn phrase(self) -> &'static str {
+    pub(crate) fn phrase(self) -> &'static str {
         match self {
             TokenFault::Repeated => "gave two grants the same token",
             TokenFault::Falling => "gave a later grant a smaller token",
@@ -267,7 +267,7 @@ impl TokenFault {
 
 impl ResourceFault {
     /// Returns a short description of the violation.
-    pub fn phrase(self) -> &'static str {
+    pub(crate) fn phrase(self) -> &'static str {
         match self {
             ResourceFault::BrokenFence => "accepted a request that its fence forbids",
             ResourceFault::LostWrite => "lost a write that it had acknowledged",

@@ -139,7 +139,7 @@ impl<R: BufRead> Reader<R> {
     /// # Errors
     ///
     /// Fails like [`new`](Self::new).
-    pub fn compact(from: R) -> Result<(Header, Self), ReadError> {
+    pub(crate) fn compact(from: R) -> Result<(Header, Self), ReadError> {
         Self::new(from).map(|(header, reader)| (header, Reader { expands: false, ..reader }))
     }
 

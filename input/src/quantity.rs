@@ -133,7 +133,7 @@ impl fmt::Display for Kind {
 }
 
 /// The time units used in output and their lengths in nanoseconds, in ascending order.
-pub const UNITS: [(&str, i64); 6] = [
+pub(crate) const UNITS: [(&str, i64); 6] = [
     ("ns", 1),
     ("us", 1_000),
     ("ms", 1_000_000),

@@ -68,7 +68,7 @@ pub struct JobAudit {
 
 impl JobAudit {
     /// Returns an audit that has not begun.
-    pub fn untested(job: &Job, only: Option<Schedule>) -> JobAudit {
+    pub(crate) fn untested(job: &Job, only: Option<Schedule>) -> JobAudit {
         let results = Condition::ALL
             .map(|condition| ConditionResult::not_tested(condition, "The audit ended before it."));
         JobAudit { job: job.clone(), only, results: results.to_vec(), ..JobAudit::default() }
@@ -93,13 +93,13 @@ impl JobAudit {
     }
 
     /// Returns `true` if a refused connection has kept a part of the job from being tested.
-    pub fn lacks_connection(&self) -> bool {
+    pub(crate) fn lacks_connection(&self) -> bool {
         self.contacts.iter().any(Contact::limits_the_test)
     }
 
     /// Returns the exit status of one result alone. A failure does not count if the user has allowed it, or
     /// if it is only a caution and the user has not required its condition.
-    pub fn exit_of(&self, result: &ConditionResult) -> Exit {
+    pub(crate) fn exit_of(&self, result: &ConditionResult) -> Exit {
         let ConditionResult { condition, status, finding, .. } = result;
         let is_decisive = self.job.is_decisive(*condition);
         let defect =
@@ -120,7 +120,7 @@ impl JobAudit {
 }
 
 /// Returns the sentences that say what to do about a refused write to a path.
-pub fn advice_on_write(path: &str) -> String {
+pub(crate) fn advice_on_write(path: &str) -> String {
     // A job usually changes several files there, under names that vary. A directory such as /tmp is too much to allow.
     let directory = Path::new(path).parent().filter(|directory| directory.components().count() > 3);
     format!(
@@ -146,11 +146,11 @@ pub enum Variety {
 #[derive(Clone, Debug, Default)]
 pub struct Obstacle {
     /// A sentence that states it.
-    pub problem: String,
+    pub(crate) problem: String,
     /// Sentences that say what to do about it.
-    pub advice: String,
+    pub(crate) advice: String,
     /// The data in which two serial runs differ.
-    pub differences: Vec<Difference>,
+    pub(crate) differences: Vec<Difference>,
     /// The last lines of the job's output.
     pub output: Vec<String>,
 }
@@ -159,17 +159,17 @@ pub struct Obstacle {
 #[derive(Clone, Debug)]
 pub struct ConditionResult {
     /// The condition.
-    pub condition: Condition,
+    pub(crate) condition: Condition,
     /// Its status.
     pub status: Status,
     /// Sentences that say why it is inconclusive or was not tested, or that qualify a pass.
-    pub explanation: String,
+    pub(crate) explanation: String,
     /// The number of schedules that were judged.
-    pub schedules: u64,
+    pub(crate) schedules: u64,
     /// The run that failed, or that leaves a doubt.
     pub finding: Option<Finding>,
     /// Whether it was skipped because a weaker condition already breaks the job.
-    pub is_moot: bool,
+    pub(crate) is_moot: bool,
 }
 
 impl ConditionResult {

@@ -42,39 +42,39 @@ pub struct Job {
     /// PostgreSQL or MySQL.
     pub database: Storage,
     /// The SQL files that prepare the database, in order.
-    pub schemas: Vec<String>,
+    pub(crate) schemas: Vec<String>,
     /// The shell command that prepares the data, after those files.
-    pub setup: Option<String>,
+    pub(crate) setup: Option<String>,
     /// The variables that each receive the URL of a recording HTTP endpoint.
     pub endpoints: Vec<String>,
     /// The bodies with which those respond.
     pub responses: Vec<CannedResponse>,
     /// The tables, columns, keys and fields that are not compared.
-    pub ignored: Vec<String>,
+    pub(crate) ignored: Vec<String>,
     /// The only tables, columns and keys that are compared, or none to compare all.
-    pub selected: Vec<String>,
+    pub(crate) selected: Vec<String>,
     /// The queries and shell commands that must succeed after each run.
-    pub checks: Vec<String>,
+    pub(crate) checks: Vec<String>,
     /// The conditions under which a failure is accepted.
-    pub allowed: Vec<Condition>,
+    pub(crate) allowed: Vec<Condition>,
     /// The kinds of behaviour that are accepted under any condition.
-    pub allowances: Vec<Allowance>,
+    pub(crate) allowances: Vec<Allowance>,
     /// The cautions that count as failures.
-    pub required: Vec<Condition>,
+    pub(crate) required: Vec<Condition>,
     /// The time after which a run counts as hung.
     pub timeout: Duration,
     /// The time for which a rival may wait for the lock, to see whether it gives up.
-    pub max_wait: Duration,
+    pub(crate) max_wait: Duration,
     /// The user's choice of isolation, or `None` for the default. See [`Job::is_isolated`].
-    pub isolation: Option<bool>,
+    pub(crate) isolation: Option<bool>,
     /// The addresses outside the audit that may be reached.
-    pub allowed_addresses: Vec<AddressPattern>,
+    pub(crate) allowed_addresses: Vec<AddressPattern>,
     /// The user's files and directories that the job may really change.
-    pub writable_paths: Vec<String>,
+    pub(crate) writable_paths: Vec<String>,
     /// Whether the audit ends with its verdict, and tries no fix.
-    pub skips_fixes: bool,
+    pub(crate) skips_fixes: bool,
     /// The number of experiments that run at once, or `None` to derive it from the number of processors.
-    pub parallel: Option<usize>,
+    pub(crate) parallel: Option<usize>,
     /// The time after which the audit ends, even if schedules are left.
     pub budget: Option<Duration>,
     /// The file that has these settings. Commands and paths are relative to its directory.
@@ -332,12 +332,12 @@ impl Job {
     }
 
     /// Returns `true` if the job must be watched, and may reach only the addresses that the user has allowed.
-    pub fn is_isolated(&self) -> bool {
+    pub(crate) fn is_isolated(&self) -> bool {
         self.isolation.unwrap_or(true)
     }
 
     /// Returns the commands of the job, its rival, its setup and its checks.
-    pub fn commands(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn commands(&self) -> impl Iterator<Item = &String> {
         [&self.command].into_iter().chain(&self.rival).chain(&self.setup).chain(&self.checks)
     }
 
@@ -349,7 +349,7 @@ impl Job {
     }
 
     /// Returns the paths of the SQL files.
-    pub fn schema_paths(&self) -> Vec<PathBuf> {
+    pub(crate) fn schema_paths(&self) -> Vec<PathBuf> {
         let parent = self.file.as_deref().and_then(Path::parent);
         self.schemas
             .iter()
@@ -358,22 +358,22 @@ impl Job {
     }
 
     /// Returns `true` if a failure under this condition fails the audit.
-    pub fn is_decisive(&self, condition: Condition) -> bool {
+    pub(crate) fn is_decisive(&self, condition: Condition) -> bool {
         !self.allowed.contains(&condition) && (!condition.is_caution() || self.required.contains(&condition))
     }
 
     /// Returns `true` if the user accepts a kind of behaviour.
-    pub fn allows(&self, allowance: Allowance) -> bool {
+    pub(crate) fn allows(&self, allowance: Allowance) -> bool {
         self.allowances.contains(&allowance)
     }
 
     /// Returns `true` if the rival is the job again, so that the two differ only in the values of their placeholders.
-    pub fn is_own_rival(&self) -> bool {
+    pub(crate) fn is_own_rival(&self) -> bool {
         self.rival.as_ref() == Some(&self.command) && self.rival_request == self.request
     }
 
     /// Returns `true` if the second instance does something else than the first.
-    pub fn has_rival(&self) -> bool {
+    pub(crate) fn has_rival(&self) -> bool {
         self.rival.is_some() || self.rival_request.is_some()
     }
 }
@@ -424,7 +424,7 @@ impl Condition {
     }
 
     /// Returns a clause that says when it arises.
-    pub fn circumstance(self) -> &'static str {
+    pub(crate) fn circumstance(self) -> &'static str {
         match self {
             Self::Order | Self::Errors => "when two instances run at once, with no fault",
             Self::Wait => "when an instance stops waiting for the lock",
@@ -436,12 +436,12 @@ impl Condition {
     }
 
     /// Returns `true` if the audit injects a fault, and does not only delay requests.
-    pub fn has_fault(self) -> bool {
+    pub(crate) fn has_fault(self) -> bool {
         !matches!(self, Self::Order | Self::Wait | Self::Errors)
     }
 
     /// Returns `true` if a failure is by default only a caution, because many jobs accept repeated, dropped or refused work.
-    pub fn is_caution(self) -> bool {
+    pub(crate) fn is_caution(self) -> bool {
         matches!(self, Self::Kill | Self::LostResponse | Self::Errors)
     }
 

@@ -18,15 +18,15 @@ pub struct Elements {
     /// Stable elements that were missing from a read invoked after they became known.
     pub stale: Vec<Value>,
     /// Elements that no read shows to be either stable or lost.
-    pub never_read: Vec<Value>,
+    pub(crate) never_read: Vec<Value>,
     /// Elements that appear more than once in a single read.
     pub duplicated: Vec<Value>,
     /// Elements that were read but never added.
     pub unexpected: Vec<Value>,
     /// Number of stable elements: those present in every read from some point on.
-    pub stable: usize,
+    pub(crate) stable: usize,
     /// Time for which each stable element was still missing after it became known, in nanoseconds, ascending.
-    pub latencies_ns: Vec<i64>,
+    pub(crate) latencies_ns: Vec<i64>,
     /// Number of successful reads.
     pub reads: usize,
 }
@@ -42,7 +42,7 @@ struct Element {
 ///
 /// # Errors
 /// Fails if an operation is neither `add` nor `read`.
-pub fn set_full(operations: &[Operation]) -> Result<Elements, String> {
+pub(crate) fn set_full(operations: &[Operation]) -> Result<Elements, String> {
     let mut elements: BTreeMap<&Value, Element> = BTreeMap::new();
     let mut reads: Vec<(Moment, Moment, BTreeSet<&Value>)> = Vec::new();
     let mut result = Elements::default();

@@ -169,7 +169,7 @@ fn combine(answers: Vec<CheckResult>, operations: &[Operation]) -> CheckResult {
 ///
 /// # Errors
 /// Returns [`NotUnderstood`] if the model does not support an operation.
-pub fn explain<M: Model>(
+pub(crate) fn explain<M: Model>(
     model: &M,
     operations: &[Operation],
     budget: Budget,

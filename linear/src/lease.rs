@@ -106,34 +106,18 @@ pub(crate) fn examine_all(
     findings
 }
 
-/// Returns the shortest and longest TTL granted or renewed, in nanoseconds, or `None` if no grant has one.
-pub fn lengths_ns(operations: &[Operation], ttl_ns: Option<i64>) -> Option<[i64; 2]> {
-    Summary::of(operations, ttl_ns).lengths_ns
-}
-
-/// Returns `true` if there are grants and each took longer than its TTL to complete. A pass is then vacuous,
-/// because every lease may have expired before its client learned of it.
-pub fn are_over_at_once(operations: &[Operation], ttl_ns: Option<i64>) -> bool {
-    Summary::of(operations, ttl_ns).are_over_at_once == Some(true)
-}
-
 /// Statistics of the acknowledged operations.
 #[derive(Default)]
 pub(crate) struct Summary {
     pub(crate) answered: u64,
-    /// See [`lengths_ns`].
+    /// The shortest and longest TTL granted or renewed, in nanoseconds, or `None` if no grant has one.
     pub(crate) lengths_ns: Option<[i64; 2]>,
-    /// See [`are_over_at_once`]. `None` if there is no grant.
+    /// Whether each grant took longer than its TTL to complete, or `None` if there is no grant. A pass is then vacuous,
+    /// because every lease may have expired before its client learned of it.
     pub(crate) are_over_at_once: Option<bool>,
 }
 
 impl Summary {
-    fn of(operations: &[Operation], ttl_ns: Option<i64>) -> Self {
-        let mut summary = Summary::default();
-        operations.iter().for_each(|operation| summary.push(operation, ttl_ns));
-        summary
-    }
-
     fn push(&mut self, operation: &Operation, default_ttl_ns: Option<i64>) {
         let Some(outcome) = &operation.outcome else { return };
         self.answered += 1;

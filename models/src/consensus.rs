@@ -33,4 +33,4 @@ pub const LEADER: Role =
     Role { name: "leader", plural: "leaders", meaning: "a lock server that believes it is the leader" };
 
 /// The event that triggers faults aimed at a newly elected leader.
-pub const ELECTED: Named = ("elected", "a lock server is elected leader");
+pub(crate) const ELECTED: Named = ("elected", "a lock server is elected leader");

@@ -44,7 +44,7 @@ pub use search::{Evidence, Search};
 pub const SEEDS: u64 = 100;
 
 /// The number of generated runs per seed that a fence must survive in a cell.
-pub const SEARCH_RUNS_PER_SEED: u64 = 4;
+pub(crate) const SEARCH_RUNS_PER_SEED: u64 = 4;
 
 /// The built-in scenarios without a fault family: under contention, with a holder that dies, and for the acquire
 /// latency.
@@ -66,7 +66,7 @@ pub struct Part {
 
 /// A completed part.
 #[derive(Clone, Debug)]
-pub struct Finished {
+pub(crate) struct Finished {
     /// The part that was run.
     pub part: Part,
     /// Its results.
@@ -79,7 +79,7 @@ pub struct Matrix {
     /// The locks, in row order.
     pub locks: Vec<&'static LockInfo>,
     /// The parts whose scenarios have run, in the order of [`parts`].
-    pub parts: Vec<Finished>,
+    pub(crate) parts: Vec<Finished>,
     /// The cost of each lock, in row order.
     pub costs: Vec<Cost>,
     /// The number of seeds per cell.

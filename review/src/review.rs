@@ -213,7 +213,7 @@ impl Review {
     }
 
     /// Returns the defaults on which the original design's outages depend, as `key=value`.
-    pub fn decisive_timers(&self) -> &[String] {
+    pub(crate) fn decisive_timers(&self) -> &[String] {
         &self.decisive_timers
     }
 

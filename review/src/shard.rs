@@ -52,7 +52,7 @@ impl Shard {
 ///
 /// # Errors
 /// Fails unless the results cover every shard of one division.
-pub fn one_of_each<T>(mut results: Vec<T>, shard: impl Fn(&T) -> Shard) -> Result<Vec<T>, ShardError> {
+pub(crate) fn one_of_each<T>(mut results: Vec<T>, shard: impl Fn(&T) -> Shard) -> Result<Vec<T>, ShardError> {
     const NAMED_MAX: usize = 10;
     results.sort_by_key(&shard);
     results.dedup_by_key(|result| shard(result));

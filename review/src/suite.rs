@@ -30,7 +30,7 @@ pub use document::{Document, SCHEMA};
 pub use merge::{MergeError, Merged, merge};
 
 /// The number of seeds per row that the determinism check repeats.
-pub const REPEATED_SEEDS: u64 = 50;
+pub(crate) const REPEATED_SEEDS: u64 = 50;
 
 /// One scenario of a suite.
 #[derive(Debug)]
@@ -119,7 +119,7 @@ pub struct Verdict {
     /// The expectations that failed.
     pub failures: Vec<Failure>,
     /// Whether the second run of its first seeds gave the same digests.
-    pub deterministic: bool,
+    pub(crate) deterministic: bool,
     /// The exit status for this scenario.
     pub exit: Exit,
 }
@@ -157,7 +157,7 @@ impl Report {
     }
 
     /// Returns the files that [reproduce](Outcome::reproduces) a failure, sorted.
-    pub fn reproduced(&self) -> Vec<String> {
+    pub(crate) fn reproduced(&self) -> Vec<String> {
         let mut files = Vec::from_iter(
             self.outcomes.iter().filter(|outcome| outcome.reproduces()).map(|outcome| outcome.file.clone()),
         );
@@ -166,7 +166,7 @@ impl Report {
     }
 
     /// Returns the exit status of the suite. A scenario that was not judged counts as inconclusive.
-    pub fn exit(&self) -> Exit {
+    pub(crate) fn exit(&self) -> Exit {
         self.outcomes.iter().fold(Exit::AsExpected, |exit, outcome| exit.and(outcome.exit()))
     }
 }
@@ -198,7 +198,7 @@ impl Outcome {
     }
 
     /// Returns `true` if the file expects only failures, and they occurred. Its status is [`Status::Passed`].
-    pub fn reproduces(&self) -> bool {
+    pub(crate) fn reproduces(&self) -> bool {
         self.status() == Status::Passed
             && self.verdict.as_ref().is_ok_and(|verdict| verdict.scenario.expects_only_failures())
     }
@@ -215,7 +215,7 @@ impl Outcome {
     }
 
     /// Returns the messages of load, run and internal errors.
-    pub fn errors(&self) -> Vec<String> {
+    pub(crate) fn errors(&self) -> Vec<String> {
         match &self.verdict {
             Ok(verdict) => verdict.own_faults().into_iter().map(|fault| fault.message).collect(),
             Err(error) => vec![error.to_string()],
@@ -244,24 +244,24 @@ impl Verdict {
     }
 
     /// Returns why no expectation was evaluated, or `None` if they were.
-    pub fn why_not_judged(&self) -> Option<String> {
+    pub(crate) fn why_not_judged(&self) -> Option<String> {
         let expects_nothing = self.scenario.expectations.is_empty();
         let nothing = || "nothing is expected: there is no [[expect]] in the file".to_owned();
         self.not_judged.clone().or_else(|| expects_nothing.then(nothing))
     }
 
     /// Returns `true` if the runs have missed an expectation, although they were too few to meet the others.
-    pub fn has_missed_limit(&self) -> bool {
+    pub(crate) fn has_missed_limit(&self) -> bool {
         self.not_judged.is_some() && !self.failures.is_empty()
     }
 
     /// Returns `true` if no expectation selects the row.
-    pub fn expects_nothing_of(&self, row: &RowResult) -> bool {
+    pub(crate) fn expects_nothing_of(&self, row: &RowResult) -> bool {
         self.scenario.expectations_of(row.row).next().is_none()
     }
 
     /// Returns why a row is inconclusive, or `None` if it is not.
-    pub fn why_inconclusive(&self, row: &RowResult) -> Option<String> {
+    pub(crate) fn why_inconclusive(&self, row: &RowResult) -> Option<String> {
         row.inconclusive_reason(&self.scenario).map(|reason| format!("inconclusive: {reason}"))
     }
 }

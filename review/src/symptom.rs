@@ -46,13 +46,13 @@ pub struct Diagnosis {
     /// What the team saw.
     pub incident: Incident,
     /// The lease that the service grants, in nanoseconds. Zero if the lock has none.
-    pub lease_ns: u64,
+    pub(crate) lease_ns: u64,
     /// The causes that the design leaves room for: the design itself, and then by their number of public reports.
     pub suspects: Vec<Suspect>,
     /// The number of runs of each experiment.
     pub seeds: u64,
     /// Whether the diagnosis was stopped before it had tried every cause.
-    pub is_interrupted: bool,
+    pub(crate) is_interrupted: bool,
 }
 
 /// A possible cause of an incident, and what its runs showed.
@@ -177,7 +177,7 @@ impl Diagnosis {
     }
 
     /// Returns the causes that reproduce the incident, each with its run.
-    pub fn reproduced(&self) -> impl Iterator<Item = (&Suspect, &Reproduction)> {
+    pub(crate) fn reproduced(&self) -> impl Iterator<Item = (&Suspect, &Reproduction)> {
         self.suspects.iter().filter_map(|suspect| Some((suspect, suspect.run()?)))
     }
 

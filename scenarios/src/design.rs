@@ -175,7 +175,7 @@ impl Design {
 
     /// Returns `true` if clients mark the lock with an owner value that two of them could share. Some libraries
     /// generate one for each grant or session.
-    pub fn can_share_identity(&self) -> bool {
+    pub(crate) fn can_share_identity(&self) -> bool {
         let (lock, owner) = (self.row.lock, self.scenario.run_config(self.row, 0).request_policy().owner);
         let is_generated = matches!(owner, OwnerScope::Grant | OwnerScope::Session | OwnerScope::Call);
         lock.family.settings.iter().any(|setting| setting.name == "owner_scope")

@@ -136,7 +136,7 @@ pub struct Failure {
     pub fix: &'static str,
     /// Whether it stops work although no grant is in the way, as when clients stop competing for the lock. A narrative
     /// then names this failure, and not the holder for which a client waited.
-    pub needs_no_grant: bool,
+    pub(crate) needs_no_grant: bool,
 
     /// A noun phrase. Only a failure that a diagnosis tries needs this and the following fields.
     title: &'static str,

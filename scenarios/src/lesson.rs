@@ -37,7 +37,7 @@ pub struct Lesson {
     /// A one-line title.
     pub title: &'static str,
     /// The setup, shown before the question.
-    pub intro: &'static str,
+    pub(crate) intro: &'static str,
     /// The built-in scenario to run, always with the `ledger` workload.
     pub scenario: &'static str,
     /// The name of the lock.
@@ -52,12 +52,12 @@ pub struct Lesson {
     #[doc(alias = "key_event")]
     pub moment: &'static str,
     /// The question to ask before showing the run.
-    pub question: &'static str,
+    pub(crate) question: &'static str,
     /// The possible answers.
-    pub choices: [&'static str; 3],
+    pub(crate) choices: [&'static str; 3],
     /// The index of the correct choice.
     #[doc(alias = "correct")]
-    pub right: usize,
+    pub(crate) right: usize,
     /// The explanation of the correct choice.
     #[doc(alias = "explanation")]
     pub because: &'static str,
@@ -67,15 +67,15 @@ pub struct Lesson {
     pub changed: &'static str,
     /// The variants offered on the HTML page. One of them equals or approximates the first run.
     #[doc(alias = "variants")]
-    pub knob: &'static [Change],
+    pub(crate) knob: &'static [Change],
     /// The index in `knob` of the initially selected variant.
     #[doc(alias = "initial_variant")]
-    pub begins: usize,
+    pub(crate) begins: usize,
     /// The `--set` arguments suggested as an exercise.
     #[doc(alias = "exercise")]
     pub own: &'static str,
     /// The conclusion.
-    pub takeaway: &'static str,
+    pub(crate) takeaway: &'static str,
 }
 
 /// A single change to a lesson's run.
@@ -91,7 +91,7 @@ pub enum Change {
 
 impl Change {
     /// Formats the change as a command-line flag.
-    pub fn flag(self) -> String {
+    pub(crate) fn flag(self) -> String {
         match self {
             Change::Set(value) => format!("--set {value}"),
             Change::Fence(name) => format!("--fence {name}"),
@@ -100,7 +100,7 @@ impl Change {
     }
 
     /// Returns `true` if the change sets a parameter that also appears in `set`.
-    pub fn is_about(self, set: &[String]) -> bool {
+    pub(crate) fn is_about(self, set: &[String]) -> bool {
         let name = |flag: &str| flag.split('=').next().unwrap_or_default().trim().to_owned();
         matches!(self, Change::Set(flag) if set.iter().any(|other| name(other) == name(flag)))
     }
@@ -139,12 +139,12 @@ impl Take {
     }
 
     /// Returns the states of the nodes and their messages.
-    pub fn cluster(&self) -> &Cluster {
+    pub(crate) fn cluster(&self) -> &Cluster {
         &self.cluster
     }
 
     /// Returns the start and end of the timeline, in nanoseconds.
-    pub fn window(&self) -> (u64, u64) {
+    pub(crate) fn window(&self) -> (u64, u64) {
         (self.from_ns, self.to_ns)
     }
 

@@ -16,7 +16,7 @@ const POINTS_MAX: usize = 1_024;
 #[derive(Clone, Debug)]
 pub struct Sweep {
     /// The parameters and their values.
-    pub axes: Vec<Vary>,
+    pub(crate) axes: Vec<Vary>,
     /// The combinations. The first parameter changes fastest.
     pub points: Vec<Combination>,
 }

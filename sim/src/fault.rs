@@ -14,14 +14,17 @@ use serde::{Deserialize, Serialize};
 pub struct Fault<N = i64> {
     /// The kind of fault and its parameters.
     #[serde(with = "crate::action")]
+    #[doc(alias = "kind")]
     pub what: FaultKind<N>,
     /// The affected nodes, by name or by their role when the fault begins.
     pub target: Target,
     /// The trigger that starts the fault.
+    #[doc(alias = "trigger")]
     pub when: Trigger<N>,
     /// Duration in nanoseconds, or `None` for a permanent fault. When it elapses, a killed node restarts and
     /// a clock step is reverted. For a held message it is the extra delay.
     #[serde(default = "Option::default", skip_serializing_if = "Option::is_none")]
+    #[doc(alias = "duration_ns")]
     pub lasts_ns: Option<N>,
 }
 

@@ -164,6 +164,7 @@ impl Network {
         self.processes.push(Process { host, ends: Vec::new(), sockets: Vec::new() });
     }
 
+    #[cfg(test)]
     pub(crate) fn set_buffers(&mut self, buffers: Buffers) {
         self.buffers = buffers;
     }

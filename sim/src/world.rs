@@ -86,12 +86,6 @@ impl World {
         self.core.net(|net, _| net.set_link_latency(from, to, &latency));
     }
 
-    /// Sets the kernel buffer sizes of every connection end, in bytes. `send` limits unacknowledged data, and
-    /// `receive` limits unread data.
-    pub fn set_buffers(&mut self, send: u64, receive: u64) {
-        self.core.net(|net, _| net.set_buffers(Buffers { send, receive }));
-    }
-
     /// Sets the `fsync` latency of a node's host.
     pub fn set_fsync(&mut self, node: NodeId, latency: RangeInclusive<Duration>) {
         let (host, latency_ns) = (self.host_of(node), nanos(*latency.start())..=nanos(*latency.end()));

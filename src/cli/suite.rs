@@ -9,9 +9,9 @@ use fencepost_reports::exit::Exit;
 use fencepost_reports::pace::Work;
 use fencepost_review::review::report::advice;
 use fencepost_review::shard::Shard;
-use fencepost_review::suite::report::github::{whole_annotations, whole_summary};
-use fencepost_review::suite::report::junit::whole_junit;
-use fencepost_review::suite::report::{allowed_losses, design_line, line, whole_totals};
+use fencepost_review::suite::report::github::{annotations, summary};
+use fencepost_review::suite::report::junit::junit;
+use fencepost_review::suite::report::{allowed_losses, design_line, line, totals};
 use fencepost_review::suite::{self, DesignOutcome, Document, Entry, Outcome, Part, Report, Status, Trouble};
 use fencepost_scenarios::execution::runner::{Options, RunError};
 use fencepost_scenarios::file::folder;
@@ -90,7 +90,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     publish(&report, &reviewed, arguments.github, &outputs, screen);
     let scope = arguments.shard.map(|shard| format!("Shard {shard} covers {all} of {files} files.\n"));
     let exit = outputs.finish(whole.exit(), screen, |_| {
-        allowed_losses(&report) + &whole_totals(whole) + &scope.unwrap_or_default()
+        allowed_losses(&report) + &totals(whole) + &scope.unwrap_or_default()
     });
     if let unfinished @ 1.. = whole.count(Status::Unfinished) {
         screen.note(&format!("interrupted: {} of {all} scenarios were finished", all - unfinished));
@@ -107,9 +107,9 @@ pub(super) fn publish(
     screen: &mut Screen,
 ) {
     let whole = report.with(designs);
-    outputs.try_write(Flag::Junit, screen, || whole_junit(whole));
+    outputs.try_write(Flag::Junit, screen, || junit(whole));
     if github {
-        outputs.github(&whole_annotations(whole), &whole_summary(whole), screen);
+        outputs.github(&annotations(whole), &summary(whole), screen);
     }
 }
 

@@ -81,7 +81,7 @@ pub struct CheckResult {
     /// The few events that prove a failure, in order.
     pub evidence: Vec<Step>,
     /// The number of experiments that put the check to the test.
-    pub experiments: u64,
+    pub(crate) experiments: u64,
     /// Whether the user accepts a failure of this check.
     pub is_allowed: bool,
 }
@@ -93,7 +93,7 @@ impl CheckResult {
     }
 
     /// Returns the exit status of this result alone. A caution and an allowed failure count as expected.
-    pub fn exit(&self) -> Exit {
+    pub(crate) fn exit(&self) -> Exit {
         match (self.status, self.check.severity()) {
             (Status::Passed | Status::NotTested, _) | (_, Severity::Caution) => Exit::AsExpected,
             (Status::Inconclusive, _) => Exit::Inconclusive,

@@ -4,7 +4,7 @@ use crate::result::Mistake;
 
 /// A mistake that an audit has found in a job, in words.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct JobWording {
+pub(crate) struct JobWording {
     /// Its name in JSON.
     pub name: &'static str,
     /// A sentence that states it, with the job's own locks and data.

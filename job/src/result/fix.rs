@@ -47,11 +47,11 @@ pub struct Fix {
     /// A sentence that says what to do.
     pub change: String,
     /// The statements to add or to use instead.
-    pub sql: Vec<String>,
+    pub(crate) sql: Vec<String>,
     /// The lines of the job's code that send the statements which it changes or precedes.
-    pub locations: Vec<Location>,
+    pub(crate) locations: Vec<Location>,
     /// Sentences on what the caller must then handle.
-    pub consequence: String,
+    pub(crate) consequence: String,
     /// The result.
     pub status: FixStatus,
     /// Sentences on the evidence for that result. Can be empty.

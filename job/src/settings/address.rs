@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 /// A host and perhaps a port, or a Unix socket.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AddressPattern {
+pub(crate) struct AddressPattern {
     /// A name, an IP address, the path of a socket, or its abstract name after `@`.
     pub host: String,
     /// The port, or `None` for every port.

@@ -48,13 +48,13 @@ fn is_name(text: &str) -> bool {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Trigger {
     /// The method, in upper case.
-    pub method: String,
+    pub(crate) method: String,
     /// The path and the query.
     pub path: String,
     /// The header lines of this request alone.
-    pub headers: Vec<String>,
+    pub(crate) headers: Vec<String>,
     /// The body, which can be empty.
-    pub body: String,
+    pub(crate) body: String,
 }
 
 fn is_header(line: &str) -> bool {

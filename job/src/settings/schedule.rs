@@ -12,25 +12,25 @@ use super::Condition;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Schedule {
     /// The condition.
-    pub condition: Condition,
+    pub(crate) condition: Condition,
     /// The index of A's request at which the condition arises, or `None` if the instances take turns. It is written
     /// from 1, so `expiry:3` has index 2.
     pub stop: Option<usize>,
     /// The order of the requests after that stop.
-    pub switches: Switches,
+    pub(crate) switches: Switches,
     /// Whether A is the rival, and B the job.
-    pub is_swapped: bool,
+    pub(crate) is_swapped: bool,
     /// Whether the program of B has already run once, so that both find the data of an earlier run.
-    pub is_later_run: bool,
+    pub(crate) is_later_run: bool,
     /// Whether A resumes when B is about to send the same request, instead of when B has finished.
-    pub overlaps: bool,
+    pub(crate) overlaps: bool,
     /// Whether both instances get the same values for their placeholders.
-    pub is_equal: bool,
+    pub(crate) is_equal: bool,
     /// Whether the prepared data includes one run of the job, and whether it includes one of its rival.
-    pub has_run: [bool; 2],
+    pub(crate) has_run: [bool; 2],
     /// The number of serial runs in the prepared data, if it is not given by `has_run`. A job and its rival
     /// take turns in those.
-    pub earlier_runs: u8,
+    pub(crate) earlier_runs: u8,
 }
 
 /// The order of the requests once A has reached its stop.
@@ -47,7 +47,7 @@ pub enum Switches {
 
 impl Schedule {
     /// Two instances of the job that take turns from their first request, on the prepared data.
-    pub const LOCKSTEP: Schedule = Schedule {
+    pub(crate) const LOCKSTEP: Schedule = Schedule {
         condition: Condition::Order,
         stop: None,
         switches: Switches::None,

@@ -27,7 +27,7 @@ pub struct Hold {
     /// The invocation of the release, or else the last sign of the client's belief.
     pub until: Moment,
     /// Whether the hold ended with a release.
-    pub is_released: bool,
+    pub(crate) is_released: bool,
     pub(super) process: Process,
     pub(super) origin: Origin,
     /// The lease of the grant in nanoseconds, if the history or a flag states it.
@@ -86,9 +86,9 @@ pub struct Holders {
     /// Number of holds that were never released, and whose lock was granted to another client afterwards.
     pub silent: u64,
     /// Number of clients that may hold a lock at once.
-    pub permits: usize,
+    pub(crate) permits: usize,
     /// The declared clock skew, in nanoseconds.
-    pub skew_ns: Option<i64>,
+    pub(crate) skew_ns: Option<i64>,
 }
 
 impl Holders {

@@ -25,7 +25,7 @@ pub struct Write {
     /// The invocation.
     pub invoked: Moment,
     /// The completion, or the invocation if there is none.
-    pub completed: Moment,
+    pub(crate) completed: Moment,
     /// The outcome.
     pub outcome: Kind,
     /// Whether another client had been granted the lock by the time the write took effect. `None` if that

@@ -47,7 +47,7 @@ pub(super) struct Row {
     pub pause: String,
     pub time_ns: Option<i64>,
     /// The cells that say which series the row belongs to.
-    pub labels: String,
+    pub(crate) labels: String,
 }
 
 pub(super) fn names_pauses(heading: &str) -> bool {

@@ -17,9 +17,9 @@ pub struct RequestPolicy {
     /// The reaction to a broken connection.
     pub reconnect: Reconnect,
     /// The effect of a renewal that ends in an error.
-    pub failed_renewal: FailedRenewal,
+    pub(crate) failed_renewal: FailedRenewal,
     /// The fate of an acquire that got no response, which the service may have granted.
-    pub unanswered_acquire: UnansweredAcquire,
+    pub(crate) unanswered_acquire: UnansweredAcquire,
     /// The holders that share an owner value.
     pub owner: OwnerScope,
     /// The TCP keepalive of a Redis driver that no timeout makes reconnect. It ends a connection that the server has lost,
@@ -101,7 +101,7 @@ pub enum Reconnect {
 
 /// The effect of a renewal that ends in an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FailedRenewal {
+pub(crate) enum FailedRenewal {
     /// The library does not renew on its own. An application that does is assumed to carry on.
     Manual,
     /// The next renewal is sent as scheduled.
@@ -113,7 +113,7 @@ pub enum FailedRenewal {
 
 /// The fate of an acquire that got no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum UnansweredAcquire {
+pub(crate) enum UnansweredAcquire {
     /// The client sends a release.
     Released,
     /// The client does nothing, so a grant blocks every client until it expires.

@@ -79,13 +79,13 @@ impl NoReply {
     }
 
     /// Returns `true` if the server did not respond at all.
-    pub fn is_silence(self) -> bool {
+    pub(crate) fn is_silence(self) -> bool {
         !matches!(self, NoReply::Error(_))
     }
 
     /// Returns `true` if the request was not executed and never will be.
     #[doc(alias = "is_definite")]
-    pub fn is_certain(self) -> bool {
+    pub(crate) fn is_certain(self) -> bool {
         matches!(self, NoReply::NotSent | NoReply::Error(_))
     }
 }
@@ -158,30 +158,30 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
     /// Marks the requests as background traffic, which does not keep the run alive.
     #[doc(alias = "background")]
     #[must_use]
-    pub fn idly(self) -> Self {
+    pub(crate) fn idly(self) -> Self {
         Rpc { is_idle: true, ..self }
     }
 
     /// Returns `true` if there is a connection that is not known to be reset.
-    pub fn is_connected(&self) -> bool {
+    pub(crate) fn is_connected(&self) -> bool {
         self.connection.borrow().as_ref().is_some_and(|connection| !connection.is_reset())
     }
 
     /// Drops the connection if the server has ended it, so that the next request reconnects.
-    pub fn replace_ended(&self) {
+    pub(crate) fn replace_ended(&self) {
         if self.connection.borrow().as_deref().is_some_and(Connection::has_ended) {
             self.disconnect();
         }
     }
 
     /// Closes the connection, if there is one.
-    pub fn disconnect(&self) {
+    pub(crate) fn disconnect(&self) {
         drop(self.connection.take());
     }
 
     /// Disconnects and directs future requests to `server`.
     #[doc(alias = "set_server")]
-    pub fn turn_to(&self, server: NodeId) {
+    pub(crate) fn turn_to(&self, server: NodeId) {
         self.disconnect();
         self.server.set(server);
     }

@@ -17,7 +17,7 @@ pub struct Signal {
 
 impl Signal {
     /// Wakes all waiters.
-    pub fn notify_all(&self) {
+    pub(crate) fn notify_all(&self) {
         self.generation.set(self.generation.get() + 1);
         self.waiters.borrow_mut().drain(..).for_each(Waker::wake);
     }

@@ -32,7 +32,7 @@ pub struct Library {
     /// The parts of the library that are not modelled, as a noun phrase.
     pub omits: &'static str,
     /// The behaviour that was measured on the real software, or `None` if only its source was read.
-    pub measured: Option<&'static str>,
+    pub(crate) measured: Option<&'static str>,
     pub(super) profile: Profile,
     pub(crate) refusal: Refusal,
     pub(crate) own_names: &'static [OwnName],

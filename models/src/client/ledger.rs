@@ -16,7 +16,7 @@ use crate::resources::ledger::{Request, Response, SERVICE};
 
 /// A worker's connection to the ledger.
 #[derive(Debug)]
-pub struct LedgerClient {
+pub(crate) struct LedgerClient {
     connection: ResourceConnection,
     /// The connection that replaces it, if a setting has moved the data to the lock's servers.
     shared: Option<AnyAccess>,
@@ -27,7 +27,7 @@ pub struct LedgerClient {
 
 /// A ledger query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LedgerQuery {
+pub(crate) enum LedgerQuery {
     /// Reads the whole record, as a [`Value::Record`].
     Record,
     /// Checks whether the job's invoice has been charged, as a [`Value::Charged`].
@@ -45,7 +45,7 @@ impl LedgerQuery {
 
 /// The reason why a ledger request did not succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub(crate) enum Refusal {
     /// The ledger rejected the request, so it had no effect.
     #[doc(alias = "Rejected")]
     Refused(RefuseReason),

@@ -345,7 +345,7 @@ pub trait Service: 'static {
 }
 
 /// Returns the usual [`Service::declaration`]: a lease of `ttl`, a token with each grant, and no lock-delay.
-pub fn lease_declaration(name: &str, ttl: Duration) -> history::Lock {
+pub(crate) fn lease_declaration(name: &str, ttl: Duration) -> history::Lock {
     history::Lock {
         name: name.to_owned(),
         service: true,

@@ -15,7 +15,7 @@ const MAX_BACKOFF: Duration = Duration::from_secs(10);
 
 /// Limits how long a client retries an unresponsive service.
 #[derive(Debug)]
-pub struct RetryBudget {
+pub(crate) struct RetryBudget {
     node: Node,
     limit: Duration,
     /// The monotonic time of the first failure since the last response.
@@ -52,7 +52,7 @@ impl RetryBudget {
 
 /// Polls for a lock until it is granted.
 #[derive(Debug)]
-pub struct Attempts {
+pub(crate) struct Attempts {
     budget: RetryBudget,
     delay: RangeInclusive<Duration>,
     /// The current attempt, counted from 1.

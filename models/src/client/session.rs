@@ -26,7 +26,7 @@ use crate::recording::recorder::WorkerRecorder;
 
 /// A worker's handle to one lock.
 #[derive(Debug)]
-pub struct Session<L> {
+pub(crate) struct Session<L> {
     node: Node,
     scribe: WorkerRecorder,
     id: LockId,
@@ -46,7 +46,7 @@ pub struct Session<L> {
 
 /// A lock that the worker believes it holds.
 #[derive(Debug)]
-pub struct Held<L: Lock> {
+pub(crate) struct Held<L: Lock> {
     session: Rc<Session<L>>,
     hold: Hold,
     grant: Grant<L::Way>,

@@ -102,7 +102,7 @@ impl<M: Machine> Group<M> {
     }
 
     /// Sets the observer, which is called synchronously whenever a member applies an entry.
-    pub fn observe(&self, observer: impl Fn(&Applied<'_, M>) + 'static) {
+    pub(crate) fn observe(&self, observer: impl Fn(&Applied<'_, M>) + 'static) {
         self.observer.replace(Some(Box::new(observer)));
     }
 

@@ -41,7 +41,7 @@ pub struct Breach {
     /// The member whose step revealed the violation.
     pub member: MemberId,
     /// The time of detection, in nanoseconds of true time.
-    pub at_ns: u64,
+    pub(crate) at_ns: u64,
 }
 
 /// The checker's copy of one member's state.

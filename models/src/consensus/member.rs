@@ -255,7 +255,7 @@ impl<M: Machine> Member<M> {
 
     /// Proposes a command without forwarding it, and waits for its output. Returns `None` if this member is
     /// not the leader.
-    pub async fn propose_as_leader(&self, command: M::Command) -> Option<M::Output> {
+    pub(crate) async fn propose_as_leader(&self, command: M::Command) -> Option<M::Output> {
         let (proposal, (sender, receiver)) = (self.next_proposal(), oneshot::channel());
         self.proposals.borrow_mut().insert(proposal, sender);
         self.lull.end();
@@ -313,7 +313,7 @@ impl<M: Machine> Member<M> {
     }
 
     /// Returns the index of the last applied entry.
-    pub fn applied(&self) -> u64 {
+    pub(crate) fn applied(&self) -> u64 {
         self.applied.get()
     }
 
@@ -324,19 +324,13 @@ impl<M: Machine> Member<M> {
 
     /// Returns the leader status that the driver last observed.
     #[doc(alias = "leader_status")]
-    pub fn standing(&self) -> LeaderStatus {
+    pub(crate) fn standing(&self) -> LeaderStatus {
         self.standing.get()
-    }
-
-    /// Returns `true` if Raft is in the leader role, so that proposals are not forwarded.
-    /// [`standing`](Self::standing) can lag behind this.
-    pub fn is_leader(&self) -> bool {
-        self.raft.borrow().is_leader()
     }
 
     /// Returns `true` if the member ticked within the last three tick intervals. Otherwise it was paused or
     /// its disk stalled, and it may have been deposed.
-    pub fn is_on_time(&self) -> bool {
+    pub(crate) fn is_on_time(&self) -> bool {
         let silence_ns = match self.resting_since_ns.get() {
             Some(since_ns) => self.lull.awake_ns() - since_ns,
             None => self.node.monotonic_ns() - self.ticked_ns.get(),

@@ -72,7 +72,7 @@ pub struct Config {
 
 /// The paper's "persistent state on all servers", excluding the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HardState {
+pub(crate) struct HardState {
     /// The latest term that the member has seen.
     pub current_term: u64,
     /// The candidate that received the member's vote in that term, if any.
@@ -81,7 +81,7 @@ pub struct HardState {
 
 /// The state recovered from a member's disk.
 #[derive(Clone, Debug)]
-pub struct Saved<C> {
+pub(crate) struct Saved<C> {
     /// The term and vote.
     pub hard_state: HardState,
     /// The latest snapshot, if any.
@@ -97,7 +97,7 @@ pub struct Saved<C> {
 /// 3. Persist the hard state and the new entries.
 /// 4. Send the remaining messages and call [`saved`](Raft::saved).
 #[derive(Clone, Debug)]
-pub struct Ready<C> {
+pub(crate) struct Ready<C> {
     /// Outgoing messages and their recipients.
     pub messages: Vec<(MemberId, Message<C>)>,
     /// A snapshot to persist and to restore the state machine from.
@@ -131,10 +131,10 @@ enum Role {
 }
 
 /// A source of random numbers in a given range.
-pub type RandomSource = Box<dyn FnMut(RangeInclusive<u32>) -> u32>;
+pub(crate) type RandomSource = Box<dyn FnMut(RangeInclusive<u32>) -> u32>;
 
 /// The protocol state of one Raft member.
-pub struct Raft<C> {
+pub(crate) struct Raft<C> {
     me: MemberId,
     members: usize,
     rules: Config,

@@ -161,7 +161,7 @@ impl Advice {
     }
 
     /// Returns a clause on why a run ignores the setting, or `None` if it does not.
-    pub fn why_ignored(&self, config: &RunConfig) -> Option<String> {
+    pub(crate) fn why_ignored(&self, config: &RunConfig) -> Option<String> {
         let RunConfig { lock, settings, faults, .. } = config;
         let includes_lock = |(_, test): &Locks| test(lock.declared_profile().base.unwrap_or(lock));
         if let Some((locks, _)) = self.exemption.filter(includes_lock) {

@@ -52,7 +52,7 @@ pub struct RunOutput {
 }
 
 /// A callback for every packet, timer, fault and disk operation. The probe provides the current time.
-pub type Watcher = Rc<dyn Fn(&Probe, &Trace)>;
+pub(crate) type Watcher = Rc<dyn Fn(&Probe, &Trace)>;
 
 /// Runs `config` until it finishes or hits its time limit.
 ///

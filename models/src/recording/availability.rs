@@ -11,7 +11,7 @@ use crate::recording::recorder::Recorder;
 
 /// Records the intervals during which no client can acquire a lock.
 #[derive(Debug)]
-pub struct Availability {
+pub(crate) struct Availability {
     recorder: Rc<Recorder>,
     lock: LockId,
     reach: RefCell<Reach>,

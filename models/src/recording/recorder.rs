@@ -102,17 +102,17 @@ impl Recorder {
     }
 
     /// Allocates an operation ID.
-    pub fn next_op(&self) -> OpId {
+    pub(crate) fn next_op(&self) -> OpId {
         OpId(increment(&self.ops))
     }
 
     /// Allocates a grant ID for a future acquire.
-    pub fn next_hold(&self) -> Hold {
+    pub(crate) fn next_hold(&self) -> Hold {
         Hold(increment(&self.holds))
     }
 
     /// Allocates a debit ID.
-    pub fn next_debit(&self) -> DebitId {
+    pub(crate) fn next_debit(&self) -> DebitId {
         DebitId(increment(&self.debits))
     }
 

@@ -19,7 +19,7 @@ use majority::Majority;
 use crate::recording::recorder::Recorder;
 
 /// An observer of the grants, renewals, ends and revivals at individual servers.
-pub trait TenureObserver: fmt::Debug {
+pub(crate) trait TenureObserver: fmt::Debug {
     /// Handles an event as it occurs. `deadline_ms` is the new deadline, if any, in Unix milliseconds on the
     /// server's wall clock.
     #[doc(alias = "observe")]
@@ -35,7 +35,7 @@ impl TenureObserver for Recorder {
 
 /// The tenures of a lock service, at all of its servers.
 #[derive(Debug)]
-pub struct Tenures {
+pub(crate) struct Tenures {
     probe: Probe,
     pub(crate) recorder: Rc<Recorder>,
     observer: Rc<dyn TenureObserver>,

@@ -9,7 +9,7 @@ use crate::base::rpc::{NoReply, Rpc, Traced};
 use crate::resources::ledger::{Request, Response};
 
 /// A worker's own connection to the resource.
-pub type ResourceConnection = Rpc<Traced<Request>, Response>;
+pub(crate) type ResourceConnection = Rpc<Traced<Request>, Response>;
 
 /// The transport for a holder's requests to the protected resource.
 ///

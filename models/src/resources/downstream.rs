@@ -11,7 +11,7 @@ use crate::base::rpc::Traced;
 pub(crate) const SERVICE: &str = "downstream";
 
 /// The fault targets of the downstream service.
-pub const AIMS: FaultTargets = FaultTargets::server(&[NodeInfo {
+pub(crate) const AIMS: FaultTargets = FaultTargets::server(&[NodeInfo {
     name: "downstream",
     count: NodeCount::One,
     meaning: "the slow service that the invoice workload calls while it holds the lock",
@@ -28,7 +28,7 @@ pub struct Task {
 
 /// The response to a completed [`Task`].
 #[derive(Clone, Copy, Debug)]
-pub struct Finished;
+pub(crate) struct Finished;
 
 impl Message for Finished {}
 

@@ -50,12 +50,12 @@ pub struct FenceInfo {
 pub struct Memory {
     /// The highest token seen.
     #[doc(alias = "highest_token")]
-    pub bar: Option<u64>,
+    pub(crate) bar: Option<u64>,
     /// The highest [`Proof::serial`] seen with that token.
     #[serde(default, skip_serializing_if = "is_first")]
     pub serial: u64,
     /// The idempotency keys of accepted requests.
-    pub keys: BTreeSet<u64>,
+    pub(crate) keys: BTreeSet<u64>,
 }
 
 fn is_first(serial: &u64) -> bool {
@@ -70,7 +70,7 @@ pub struct Proof {
     /// The sequence number among requests with this token. A larger number supersedes a smaller one.
     pub serial: u64,
     /// The version that the request was computed from.
-    pub base_version: Option<u64>,
+    pub(crate) base_version: Option<u64>,
     /// The idempotency key, or `None` if the fence does not use keys.
     pub key: Option<u64>,
 }

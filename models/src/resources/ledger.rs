@@ -294,7 +294,7 @@ pub fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) {
 
 /// Adds an idle placeholder for the ledger node, for runs in which the lock service stores the data.
 #[doc(alias = "start_placeholder")]
-pub fn stand_empty(world: &mut World) {
+pub(crate) fn stand_empty(world: &mut World) {
     world.add_node("ledger", |node| async move {
         AIMS.join(&node);
         std::future::pending::<()>().await;

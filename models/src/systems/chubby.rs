@@ -109,7 +109,7 @@ fn lock_delay(config: &RunConfig) -> Duration {
 
 /// A Chubby cell.
 #[derive(Debug)]
-pub struct Chubby {
+pub(crate) struct Chubby {
     cluster: Cluster,
 }
 

@@ -171,7 +171,7 @@ fn check_fails_after(config: &RunConfig) -> Option<Duration> {
 
 /// A Consul cluster.
 #[derive(Debug)]
-pub struct Consul {
+pub(crate) struct Consul {
     cluster: Cluster,
 }
 

@@ -188,7 +188,7 @@ impl Version {
 
 /// An etcd cluster.
 #[derive(Debug)]
-pub struct Etcd {
+pub(crate) struct Etcd {
     cluster: Cluster,
     version: Version,
 }

@@ -101,7 +101,7 @@ const FAULT_TARGETS: FaultTargets = fault_targets(&[NodeInfo {
 
 /// A control plane.
 #[derive(Debug)]
-pub struct Kubernetes {
+pub(crate) struct Kubernetes {
     cluster: Cluster,
 }
 

@@ -399,7 +399,7 @@ fn plan(config: &RunConfig) -> Plan {
 
 /// A PostgreSQL server.
 #[derive(Debug)]
-pub struct Postgres {
+pub(crate) struct Postgres {
     /// The node that clients connect to: the server or its pooler.
     endpoint: NodeId,
     records: Rc<Records>,

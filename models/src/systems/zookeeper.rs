@@ -102,7 +102,7 @@ const FAULT_TARGETS: FaultTargets = fault_targets(&[NodeInfo {
 
 /// A ZooKeeper ensemble.
 #[derive(Debug)]
-pub struct ZooKeeper {
+pub(crate) struct ZooKeeper {
     cluster: Cluster,
 }
 

@@ -49,7 +49,7 @@ impl Property {
     }
 
     /// Returns the name of the property in prose.
-    pub fn phrase(self) -> &'static str {
+    pub(crate) fn phrase(self) -> &'static str {
         [
             "data safety",
             "mutual exclusion",

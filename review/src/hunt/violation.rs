@@ -26,11 +26,11 @@ pub(crate) struct Violation {
     pub anomaly: &'static str,
     pub cause: String,
     /// `None` for an internal error, and as a pattern that matches either nature.
-    pub nature: Option<Nature>,
+    pub(crate) nature: Option<Nature>,
     /// The checker's blame, if it reports the anomaly as a finding.
     pub blame: Option<Blame>,
     /// Whether the lock's corrected version has this defect too, under the same faults.
-    pub is_shared: bool,
+    pub(crate) is_shared: bool,
     /// The check of `audit` for the same defect.
     pub check: Option<Check>,
     /// The number that `replay --finding` takes, if the checker reports the anomaly as a finding.
@@ -38,7 +38,7 @@ pub(crate) struct Violation {
     /// The count that a scenario file can expect, and a value that it exceeds.
     pub exceeds: Option<(&'static str, u64)>,
     /// The message of an internal error.
-    pub detail: Option<String>,
+    pub(crate) detail: Option<String>,
 }
 
 impl Violation {

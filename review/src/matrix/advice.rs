@@ -4,7 +4,7 @@ use super::{Fit, Matrix};
 
 /// A use case and its recommendation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Advice {
+pub(crate) struct Advice {
     /// The use case.
     #[doc(alias = "use_case")]
     pub answer: &'static str,
@@ -19,7 +19,7 @@ pub struct Advice {
 
 /// The purpose of a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Purpose {
+pub(crate) enum Purpose {
     /// Avoiding duplicate work. A double holder costs only resources.
     Efficiency,
     /// Protecting data.
@@ -29,7 +29,7 @@ pub enum Purpose {
 }
 
 /// The recommendations, simplest first.
-pub const ADVICE: &[Advice] = &[
+pub(crate) const ADVICE: &[Advice] = &[
     Advice {
         answer: "Running a job twice only wastes work",
         takes: "one Redis server",

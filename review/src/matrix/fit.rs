@@ -66,7 +66,7 @@ impl Fit {
     }
 
     /// Returns `true` if the lock failed, or let no job finish, although no fault was injected.
-    pub fn fails_without_fault(&self) -> bool {
+    pub(crate) fn fails_without_fault(&self) -> bool {
         self.duplicates == Some(f64::INFINITY)
     }
 
@@ -85,25 +85,25 @@ impl Fit {
 
     /// Returns `true` if the data stayed correct in every rated family, with a fence if necessary, as a
     /// review requires.
-    pub fn keeps_data(&self) -> bool {
+    pub(crate) fn keeps_data(&self) -> bool {
         !self.fails_without_fault()
             && self.counted().all(|cell| !matches!(cell, Cell::Failed | Cell::Unknown))
     }
 
     /// Returns `true` if a rated family broke the lock, whether or not a fence then protected the data.
-    pub fn needs_fence(&self) -> bool {
+    pub(crate) fn needs_fence(&self) -> bool {
         self.fence().is_some() || self.loses_data()
     }
 
     /// Returns `true` if a rated family lost data with every fence.
-    pub fn loses_data(&self) -> bool {
+    pub(crate) fn loses_data(&self) -> bool {
         self.counted().any(|cell| cell == Cell::Failed)
     }
 
     /// Returns the verdict on the lock as an efficiency lock, which may cause `duplicates_max` duplicate runs
     /// per fault. The unlocked baseline has no such figure, but fails because it duplicates work without any
     /// fault.
-    pub fn efficiency(&self, duplicates_max: u64) -> Verdict {
+    pub(crate) fn efficiency(&self, duplicates_max: u64) -> Verdict {
         match self.duplicates {
             _ if self.is_for_efficiency(duplicates_max) => Verdict::Pass,
             // Only the unlocked baseline has no nodes.
@@ -119,7 +119,7 @@ impl Fit {
     }
 
     /// Returns `true` if fencing tokens were needed and kept the data correct, even where the service failed.
-    pub fn is_saved_by_tokens(&self) -> bool {
+    pub(crate) fn is_saved_by_tokens(&self) -> bool {
         let is_enough = |cell: Cell| {
             matches!(cell, Cell::NotThere | Cell::Held) || cell.fence() == Some(FenceMode::ReadWrite)
         };
@@ -145,7 +145,7 @@ impl Fit {
     }
 
     /// Returns `true` if one fault causes at most `duplicates_max` duplicate runs.
-    pub fn is_for_efficiency(&self, duplicates_max: u64) -> bool {
+    pub(crate) fn is_for_efficiency(&self, duplicates_max: u64) -> bool {
         self.duplicates.is_some_and(|duplicates| duplicates <= duplicates_max as f64)
     }
 }

@@ -15,7 +15,7 @@ impl Matrix {
 
     /// Returns the ratings of the locks that protect the data and also recover from a dead holder, as a review
     /// requires.
-    pub fn recommended(&self) -> Vec<Fit> {
+    pub(crate) fn recommended(&self) -> Vec<Fit> {
         let recovers = |(_, cost): &(Fit, &Cost)| cost.after_death_ns != Some(Cost::UNBOUNDED);
         self.fits()
             .into_iter()

@@ -73,7 +73,7 @@ pub struct Evidence {
 pub(super) struct Task {
     pub lock: &'static LockInfo,
     pub family: &'static Family,
-    pub is_unchecked: bool,
+    pub(crate) is_unchecked: bool,
     /// Scenarios and their seeds, which run before the hunt. The hunt starts from the first scenario.
     pub known: Vec<(Scenario, Vec<u64>)>,
     /// The number of generated runs that a fence must survive.

@@ -50,38 +50,38 @@ pub struct Assessment {
     /// The design that was tested.
     pub design: Design,
     /// The lease that the service grants, in nanoseconds. Zero if the lock has none.
-    pub lease_ns: u64,
+    pub(crate) lease_ns: u64,
     /// Whether the lease is not renewed, and a job can outlast it.
-    pub is_outlasted: bool,
+    pub(crate) is_outlasted: bool,
     /// The results without a fault.
-    pub baseline: FaultTest,
+    pub(crate) baseline: FaultTest,
     /// The results of the [`HEADLINES`](super::HEADLINES), in order.
     pub faults: Vec<FaultTest>,
     /// The failures that the search for other forms of those faults, and for known ones, has found.
     pub witnesses: Vec<Witness>,
     /// The number of runs in that search.
-    pub searched_runs: u64,
+    pub(crate) searched_runs: u64,
     /// The short hunt for data anomalies. `None` for a change that was rejected without one.
     pub hunt: Option<Report>,
     /// Whether a second hunt, for a design that relies on tokens, found one that failed to increase.
     pub hunt_broke_tokens: bool,
     /// The short hunt for liveness failures. `None` if the design failed without one.
-    pub liveness_hunt: Option<Report>,
+    pub(crate) liveness_hunt: Option<Report>,
     /// The cause of the design's liveness failure, or else of an outage that is long or near the limit, with the
     /// changes that shortened it in one run.
-    pub outage_remedy: Option<Remedy>,
+    pub(crate) outage_remedy: Option<Remedy>,
     /// The number of trials with which each hunt starts.
     pub trials: u64,
     /// The outage after the holder's host dies. `None` if no client ever held the lock.
     pub outage: Option<Outage>,
     /// Whether that outage includes a tick that is skipped although the dead holder's lease has run out.
-    pub skips_tick: bool,
+    pub(crate) skips_tick: bool,
     /// The diagnosis of the failure without a fault, if there is one and its cause is known.
-    pub cause_at_rest: Option<Cause>,
+    pub(crate) cause_at_rest: Option<Cause>,
     /// The design's settings that this failure needs.
     pub(crate) settings_at_rest: Vec<NeededSetting>,
     /// Whether the holder was also made to die in the middle of its operations on the lock.
-    pub tested_death_mid_operation: bool,
+    pub(crate) tested_death_mid_operation: bool,
     /// The longest wait for the lock of a paused holder.
     takeover: Option<Outage>,
     /// The runs behind `outage` and `takeover`, if their worst case is in the middle of an operation on the lock.
@@ -376,7 +376,7 @@ impl Assessment {
 
     /// Returns the outcome of the hunt, and of the known faults that belong to none of the
     /// [`HEADLINES`](super::HEADLINES).
-    pub fn other_faults(&self) -> Outcome {
+    pub(crate) fn other_faults(&self) -> Outcome {
         let witnesses = || self.witnesses.iter().filter(|witness| witness.test.is_none());
         let searched = Searched {
             has_loss: witnesses().any(|witness| witness.is_loss),
@@ -387,7 +387,7 @@ impl Assessment {
     }
 
     /// Returns the tests with this outcome.
-    pub fn faults_with(&self, outcome: Outcome) -> impl Iterator<Item = &FaultTest> {
+    pub(crate) fn faults_with(&self, outcome: Outcome) -> impl Iterator<Item = &FaultTest> {
         self.faults.iter().filter(move |test| test.outcome == outcome)
     }
 
@@ -402,7 +402,7 @@ impl Assessment {
     }
 
     /// Returns the claim of one of the tests, in the light of the model.
-    pub fn claim_of(&self, test: &FaultTest) -> Claim {
+    pub(crate) fn claim_of(&self, test: &FaultTest) -> Claim {
         self.evidence().claim_of(test)
     }
 
@@ -412,12 +412,12 @@ impl Assessment {
     }
 
     /// Returns the outages that a limit applies to, each with its test, or with `None` for a dead holder.
-    pub fn outages(&self) -> Vec<(Option<&FaultTest>, Outage)> {
+    pub(crate) fn outages(&self) -> Vec<(Option<&FaultTest>, Outage)> {
         self.evidence().outages().collect()
     }
 
     /// Returns the tests that `original` failed, and that do not apply to this design.
-    pub fn not_faced(&self, original: &Assessment) -> Vec<&FaultTest> {
+    pub(crate) fn not_faced(&self, original: &Assessment) -> Vec<&FaultTest> {
         let pairs = self.faults.iter().zip(&original.faults);
         let is_skipped = |test: &FaultTest| matches!(test.outcome, Outcome::Inapplicable(_));
         let is_missed = |(own, theirs): &(&FaultTest, &FaultTest)| {
@@ -431,48 +431,43 @@ impl Assessment {
     }
 
     /// Returns the length of a pause that admits a second holder, in nanoseconds, if the tests had none so long.
-    pub fn untested_pause_ns(&self) -> Option<u64> {
+    pub(crate) fn untested_pause_ns(&self) -> Option<u64> {
         let is_clean = self.faults_with(Outcome::NoneSeen).any(|fault| fault.test == Test::Pause);
         self.takeover.filter(|takeover| is_clean && !takeover.is_open).map(|takeover| takeover.ns)
     }
 
     /// Returns `true` if a failover may exceed the team's limit, because its runs ended during the outage.
-    pub fn has_unmeasured_outage(&self) -> bool {
+    pub(crate) fn has_unmeasured_outage(&self) -> bool {
         self.evidence().has_unmeasured_outage()
     }
 
     /// Returns `true` if the fence compares tokens, and the lock issued one that did not increase.
-    pub fn has_bad_tokens(&self) -> bool {
+    pub(crate) fn has_bad_tokens(&self) -> bool {
         self.evidence().has_bad_tokens()
     }
 
     /// Returns `true` if a test led to two holders.
-    pub fn has_overlaps(&self) -> bool {
+    pub(crate) fn has_overlaps(&self) -> bool {
         self.evidence().has_overlaps()
     }
 
     /// Returns `true` if the lock fails without a fault, although the data stayed correct.
-    pub fn hides_failure(&self) -> bool {
+    pub(crate) fn hides_failure(&self) -> bool {
         self.evidence().hides_failure()
     }
 
     /// Returns `false` if a client need not wait for the holder, in which case a short outage is no merit.
-    pub fn makes_others_wait(&self) -> bool {
+    pub(crate) fn makes_others_wait(&self) -> bool {
         self.evidence().makes_others_wait()
     }
 
-    /// Returns `true` if the design or its runs violate an assumption on which the safety of the data rests.
-    pub fn is_unguarded(&self) -> bool {
-        self.defects().iter().any(|defect| defect.is_unguarded())
-    }
-
     /// Returns `true` if the design has a defect of its own, as opposed to a gap in its tests.
-    pub fn needs_fix(&self) -> bool {
+    pub(crate) fn needs_fix(&self) -> bool {
         self.defects().iter().any(|defect| defect.needs_fix())
     }
 
     /// Returns the counterexamples of all searches, each with the name under which it is saved.
-    pub fn counterexamples(&self) -> impl Iterator<Item = (String, &Counterexample)> {
+    pub(crate) fn counterexamples(&self) -> impl Iterator<Item = (String, &Counterexample)> {
         let hunted = self.hunt.iter().chain(&self.liveness_hunt).flat_map(|report| {
             report.findings.iter().map(|finding| (report.file_name(finding), &finding.counterexample))
         });
@@ -481,7 +476,7 @@ impl Assessment {
 
     /// Returns a failing run without a fault if there is one, then one of each headline fault that has one, then
     /// the counterexamples in which the data is corrupted or liveness fails, then a scripted liveness failure.
-    pub fn failures(&self) -> impl Iterator<Item = Failure> {
+    pub(crate) fn failures(&self) -> impl Iterator<Item = Failure> {
         let row = self.design.row();
         let of_test = move |test: &FaultTest, seed| Failure {
             scenario: test.scenario.clone(),
@@ -514,17 +509,17 @@ impl Assessment {
     }
 
     /// Returns the team's settings that a design's failure without a fault needs.
-    pub fn settings_at_rest(&self) -> &[NeededSetting] {
+    pub(crate) fn settings_at_rest(&self) -> &[NeededSetting] {
         &self.settings_at_rest
     }
 
     /// Returns the longest wait for the lock of a paused holder.
-    pub fn takeover(&self) -> Option<Outage> {
+    pub(crate) fn takeover(&self) -> Option<Outage> {
         self.evidence().takeover
     }
 
     /// Returns the longest outage after one server meets this fate, with its test. `None` if that was not tested.
-    pub fn server_outage(&self, fate: Fate) -> Option<(&FaultTest, Outage)> {
+    pub(crate) fn server_outage(&self, fate: Fate) -> Option<(&FaultTest, Outage)> {
         self.evidence().server_outage(fate)
     }
 }

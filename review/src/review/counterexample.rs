@@ -16,14 +16,14 @@ impl Assessment {
     }
 
     /// Returns a shortest way to corrupt the data, or `None` if the model has none or does not apply.
-    pub fn shortest_failure(&self) -> Option<Narration> {
+    pub(crate) fn shortest_failure(&self) -> Option<Narration> {
         self.explanation().or_else(|| Narration::of(self.design.facts().ok()?, self.design.row().lock))
     }
 
     /// Returns a shortest way to corrupt the data that uses only what happened in the first run that did so.
     ///
     /// A design can have several weaknesses. The shortest of all could be a lost write, when the run has only a pause.
-    pub fn explanation(&self) -> Option<Narration> {
+    pub(crate) fn explanation(&self) -> Option<Narration> {
         let facts = self.design.facts().ok()?;
         let observed = self.first_corruption()?.diagnosed(|case| {
             let has_retry = case
@@ -59,7 +59,7 @@ impl Assessment {
 
     /// Returns the first run that corrupted the data in the search of the named test or of other faults, or else in the
     /// hunt.
-    pub fn searched_corruption(&self, test: Option<&str>) -> Option<&Counterexample> {
+    pub(crate) fn searched_corruption(&self, test: Option<&str>) -> Option<&Counterexample> {
         let witnessed = self.witnesses.iter().filter(|witness| witness.is_loss && witness.test == test);
         let hunted = self.hunt.iter().flat_map(|report| &report.findings);
         witnessed

@@ -41,7 +41,7 @@ impl Assessment {
     }
 
     /// Returns the timers behind the outage that [`outage_remedy`](Self::outage_remedy) explains, as `key=value`.
-    pub fn outage_timers(&self) -> &[String] {
+    pub(crate) fn outage_timers(&self) -> &[String] {
         &self.outage_timers
     }
 }

@@ -16,7 +16,7 @@ use crate::hunt::{Counterexample, Finding};
 
 /// A defect of the lock itself, which a fence would only hide.
 #[derive(Clone, Copy, Debug)]
-pub enum LockDefect<'a> {
+pub(crate) enum LockDefect<'a> {
     /// The lock's model declares it.
     Known(&'static KnownDefect),
     /// The server can evict the token counter.
@@ -28,7 +28,7 @@ pub enum LockDefect<'a> {
 }
 
 /// Returns the first safety defect that the hunt found. A missing deadline check is the application's, and is not one.
-pub fn lock_defect(assessment: &Assessment) -> Option<LockDefect<'_>> {
+pub(crate) fn lock_defect(assessment: &Assessment) -> Option<LockDefect<'_>> {
     let design = &assessment.design;
     let (finding, check) =
         assessment.hunt.iter().flat_map(|report| &report.findings).find_map(|finding| {
@@ -51,7 +51,7 @@ pub fn lock_defect(assessment: &Assessment) -> Option<LockDefect<'_>> {
 }
 
 /// Diagnoses a run that the search of a review has found.
-pub fn cause_of(assessment: &Assessment, found: &Counterexample) -> Option<Cause> {
+pub(crate) fn cause_of(assessment: &Assessment, found: &Counterexample) -> Option<Cause> {
     let (scenario, row) = (found.parse("counterexample").ok()?, assessment.design.row());
     let failure = Failure { scenario, row, example: Example { seed: found.seed, finding: found.finding } };
     failure.diagnosed(|case| {
@@ -72,7 +72,7 @@ fn needs_wrong_clock(example: &Counterexample) -> bool {
 
 /// A way in which the data goes wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DataHarm {
+pub(crate) enum DataHarm {
     /// An acknowledged update is missing.
     Lost,
     /// An update is applied twice.
@@ -82,7 +82,7 @@ pub enum DataHarm {
 }
 
 /// Returns the most frequent data anomaly of a test, or else the one that is typical of the workload.
-pub fn data_harm(assessment: &Assessment, test: Option<&FaultTest>) -> DataHarm {
+pub(crate) fn data_harm(assessment: &Assessment, test: Option<&FaultTest>) -> DataHarm {
     let runs_with = |count| test.map_or(0, |test| test.result.tally(count).seeds);
     let can_double = assessment.design.row().workload.harm == Harm::DoubleDebits;
     match [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits].map(runs_with) {
@@ -93,7 +93,7 @@ pub fn data_harm(assessment: &Assessment, test: Option<&FaultTest>) -> DataHarm 
 }
 
 /// Returns the data anomaly of a run that the search of a review has found.
-pub fn harm_of(assessment: &Assessment, found: &Counterexample) -> Option<DataHarm> {
+pub(crate) fn harm_of(assessment: &Assessment, found: &Counterexample) -> Option<DataHarm> {
     let config = found.parse("counterexample").ok()?.run_config(assessment.design.row(), found.seed);
     let counts = run_seed(&config).ok()?.analysis.counts;
     let all = [

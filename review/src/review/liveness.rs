@@ -79,13 +79,13 @@ impl Assessment {
     /// connection, because TCP gave up or the host lost power during a request. That is true under any lock, but only a
     /// long lease makes the search try so long a fault, and a short search rarely hits such a request. A review states
     /// the risk for every such client, instead of failing those with a long lease.
-    pub fn partition_max_ns(&self) -> Option<i64> {
+    pub(crate) fn partition_max_ns(&self) -> Option<i64> {
         self.untimed_requests()?.keepalive.is_none().then_some(PARTITION_MAX_NS)
     }
 
     /// Returns the idle time before the client's first TCP keepalive, in nanoseconds, if nothing else ends its wait on
     /// a connection that the server has lost.
-    pub fn keepalive_ns(&self) -> Option<i64> {
+    pub(crate) fn keepalive_ns(&self) -> Option<i64> {
         self.untimed_requests()?.keepalive.map(|keepalive| nanos(keepalive.idle))
     }
 
@@ -96,7 +96,7 @@ impl Assessment {
     }
 
     /// Returns the simplest liveness failure under a fault, if there is one.
-    pub fn stall(&self) -> Option<StallSource<'_>> {
+    pub(crate) fn stall(&self) -> Option<StallSource<'_>> {
         let dead = self.outage.filter(|outage| outage.is_open).map(|_| StallSource::DeadHolder);
         let scripted =
             self.faults.iter().chain(&self.failovers).find(|test| test.result.liveness_failures > 0);
@@ -153,7 +153,7 @@ impl Assessment {
     }
 
     /// Returns the [`outage_run`](Self::outage_run) of a design that fails for it, unless a search has found that run.
-    pub fn scripted_outage(&self) -> Option<Failure> {
+    pub(crate) fn scripted_outage(&self) -> Option<Failure> {
         let is_defect = match self.stall() {
             Some(source) => !matches!(source, StallSource::Search(_)),
             None => self.defects().iter().any(|defect| defect.is_outage()),
@@ -175,7 +175,7 @@ impl Assessment {
 
     /// Returns `true` if the outage of a test, or of a dead holder for `None`, is that of a holder that stopped in the
     /// middle of an acquire, a renewal or a release.
-    pub fn stops_mid_operation(&self, test: Option<&FaultTest>) -> bool {
+    pub(crate) fn stops_mid_operation(&self, test: Option<&FaultTest>) -> bool {
         match test {
             None => self.death_mid_operation.is_some(),
             Some(test) => test.test == Test::Pause && self.pause_mid_operation.is_some(),

@@ -67,7 +67,7 @@ pub enum Defect {
 impl Defect {
     /// Returns the exit status of a design with this defect. A defect that only leaves the result in doubt,
     /// such as [`Unfenced`](Defect::Unfenced), is inconclusive.
-    pub fn exit(self) -> Exit {
+    pub(crate) fn exit(self) -> Exit {
         match self {
             Defect::FailsWithoutFault | Defect::CorruptsData => Exit::Safety,
             Defect::StallsWithoutFault | Defect::Stalls | Defect::LongOutage => Exit::Liveness,
@@ -77,7 +77,7 @@ impl Defect {
     }
 
     /// Returns `true` if the defect lies in the design, rather than in its tests.
-    pub fn needs_fix(self) -> bool {
+    pub(crate) fn needs_fix(self) -> bool {
         !matches!(self, Defect::Untested | Defect::InternalError)
     }
 

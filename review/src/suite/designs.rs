@@ -29,7 +29,7 @@ pub struct DesignOutcome {
     /// The review, or the message of the error that prevented one.
     pub review: Result<Review, String>,
     /// The exit status for this design as it was given.
-    pub exit: Exit,
+    pub(crate) exit: Exit,
     /// The elapsed wall time.
     pub elapsed: Duration,
 }

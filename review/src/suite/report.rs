@@ -162,13 +162,8 @@ fn passed(all: usize, reproduced: usize) -> String {
     }
 }
 
-/// Renders the number of scenarios with each status.
-pub fn totals(report: &Report) -> String {
-    whole_totals(report.with(&[]))
-}
-
 /// Renders the number of scenarios and designs with each status.
-pub fn whole_totals(report: Whole<'_>) -> String {
+pub fn totals(report: Whole<'_>) -> String {
     let passed = passed(report.count(Status::Passed), report.report.reproduced().len());
     let mut text = format!("\n{passed}, {} failed", report.count(Status::Failed));
     let errors = if report.count(Status::Error) == 1 { "error" } else { "errors" };

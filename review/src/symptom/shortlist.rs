@@ -56,9 +56,9 @@ impl Suspect {
 
 impl<'a> Shortlist<'a> {
     /// The most questions that are asked.
-    pub const QUESTIONS_MAX: usize = 4;
+    pub(crate) const QUESTIONS_MAX: usize = 4;
     /// The number of causes that are described in full.
-    pub const SHOWN: usize = 3;
+    pub(crate) const SHOWN: usize = 3;
 
     /// Returns the causes that fit, the best first. A run that gives another answer than the team's is left out of
     /// each.
@@ -83,7 +83,7 @@ impl<'a> Shortlist<'a> {
     }
 
     /// Returns the team's answers that suggest a cause, and those that follow from its flags.
-    pub fn support(&self, suspect: &Suspect) -> Vec<Answer> {
+    pub(crate) fn support(&self, suspect: &Suspect) -> Vec<Answer> {
         let answers = self.replies.answers.iter().copied().chain(self.inferred());
         answers.filter(|answer| self.suggests(suspect, *answer)).collect()
     }
@@ -96,7 +96,7 @@ impl<'a> Shortlist<'a> {
     }
 
     /// Returns `true` if the team's own lease and timing contradict a cause.
-    pub fn is_contradicted(&self, suspect: &Suspect) -> bool {
+    pub(crate) fn is_contradicted(&self, suspect: &Suspect) -> bool {
         let Diagnosis { design, incident, .. } = self.diagnosis;
         match &suspect.status {
             Status::Reproduced(run) => design.sets("lease") && run.sighting.is_too_long_for(incident),

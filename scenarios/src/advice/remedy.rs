@@ -46,14 +46,14 @@ pub struct Remedy {
     /// The diagnosis.
     pub cause: Cause,
     /// The property that a change must restore.
-    pub goal: Goal,
+    pub(crate) goal: Goal,
     /// The alternative changes that address the cause, before testing.
     pub candidates: Vec<Change>,
     /// The candidates that fixed this seed, smallest first, or for an outage the most effective first. Empty
     /// if the history cannot be run again.
     pub fixes: Vec<Change>,
     /// The number of candidates that were run without success.
-    pub failures: usize,
+    pub(crate) failures: usize,
     /// The longest outage of the run with each of `fixes`, in nanoseconds.
     pub outages_ns: Vec<u64>,
     /// The outage that was diagnosed, or `None` if the subject is a finding or a livelock.
@@ -139,7 +139,7 @@ impl Remedy {
     }
 
     /// Returns `true` if the seed was run again with renewals, and still failed.
-    pub fn is_renewal_futile(&self) -> bool {
+    pub(crate) fn is_renewal_futile(&self) -> bool {
         self.futile.contains(&Change::Set("renew", "on".to_owned()))
     }
 

@@ -164,7 +164,7 @@ impl Scenario {
     }
 
     /// Describes the renewal, deadline check and token of a lock's clients.
-    pub fn client_behaviour(&self, lock: &'static LockInfo) -> [String; 3] {
+    pub(crate) fn client_behaviour(&self, lock: &'static LockInfo) -> [String; 3] {
         let is_fixed =
             |name| self.parameters_of(lock).get(name).is_some_and(|parameter| parameter.span.is_single());
         describe(&self.client_config(lock), ["lease", "renewals", "renew_every"].into_iter().all(is_fixed))

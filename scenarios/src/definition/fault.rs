@@ -67,7 +67,7 @@ pub(crate) fn exactly(fault: &Fault) -> Template {
 }
 
 /// Returns `true` if two time-triggered faults differ only in their time.
-pub fn is_again(fault: &Template, other: &Template) -> bool {
+pub(crate) fn is_again(fault: &Template, other: &Template) -> bool {
     let is_timed = |template: &Template| matches!(template.when, Trigger::Time { .. });
     let is_same = Template { when: other.when.clone(), ..fault.clone() } == *other;
     is_same && fault.when != other.when && is_timed(fault) && is_timed(other)

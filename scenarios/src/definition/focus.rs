@@ -8,7 +8,7 @@ use crate::definition::expectation::{Count, Party};
 /// The `focus_*` keys of a scenario file. They select the run that the default output narrates (the *story*), and
 /// add a column to its table. Each `None` leaves the choice to the worst failure.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Focus {
+pub(crate) struct Focus {
     /// The lock of the story.
     pub lock: Option<&'static LockInfo>,
     /// The fence of the story.

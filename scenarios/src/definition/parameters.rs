@@ -45,7 +45,7 @@ impl Parameter {
     }
 
     /// Formats the value as TOML: `3`, `"10s"`.
-    pub fn literal(&self) -> String {
+    pub(crate) fn literal(&self) -> String {
         literal(self.kind, self.span, &self.written)
     }
 }

@@ -46,7 +46,7 @@ pub struct Scenario {
     /// The description, with parameter names in braces.
     pub(crate) description: String,
     /// A published result of the same experiment, with its source.
-    pub published: Option<String>,
+    pub(crate) published: Option<String>,
     /// Alternative parameter values. Each string holds overrides that apply together.
     pub(crate) variants: Vec<String>,
     /// The locks, in the order of the file.
@@ -193,7 +193,7 @@ impl Scenario {
     }
 
     /// Returns the file's choice of the run to narrate, and of the column to add to the table.
-    pub fn focus(&self) -> Focus {
+    pub(crate) fn focus(&self) -> Focus {
         self.focus
     }
 
@@ -365,7 +365,7 @@ impl Scenario {
     }
 
     /// Returns what the file expects of a row's availability.
-    pub fn bounds_of(&self, row: Row) -> impl Iterator<Item = (Measure, Comparison)> {
+    pub(crate) fn bounds_of(&self, row: Row) -> impl Iterator<Item = (Measure, Comparison)> {
         let all = self.expectations.iter().zip(&self.bounds);
         let selecting = all.filter(move |(expectation, _)| self.selects(expectation, row));
         selecting.flat_map(|(_, bounds)| bounds).copied()

@@ -137,7 +137,7 @@ impl Scenario {
     }
 
     /// Returns the event that a setting schedules for a lock.
-    pub fn scheduled_event(&self, lock: &'static LockInfo) -> Option<ScheduledEvent> {
+    pub(crate) fn scheduled_event(&self, lock: &'static LockInfo) -> Option<ScheduledEvent> {
         advice::of(lock).find_map(|advice| {
             let ((description, note), setting) = (advice.event?, advice.setting.name);
             let due_ns = self.parameters_of(lock).get(setting)?.span.low.unsigned_abs();
@@ -155,7 +155,7 @@ impl Scenario {
 
 /// An event that a system injects at the time of one of its settings, without a fault.
 #[derive(Clone, Copy, Debug)]
-pub struct ScheduledEvent {
+pub(crate) struct ScheduledEvent {
     /// A noun phrase for the event.
     pub description: &'static str,
     pub(crate) setting: &'static str,

@@ -28,7 +28,7 @@ use crate::file::read::{numbers, report_unknown_lock};
 use crate::file::{builtin, own_names};
 
 /// Name and version of the format of a design file.
-pub const FORMAT: &str = "fencepost.design/1";
+pub(crate) const FORMAT: &str = "fencepost.design/1";
 
 const fn optional(name: &'static str, value: Value, example: &'static str) -> Key {
     key(name, value, Absent::Means(""), "", example)

@@ -71,7 +71,7 @@ pub struct Liveness {
     /// do not count.
     pub is_unfinished: bool,
     /// Whether the longest outage is only a lower bound: the run ended during one, or its last waiter gave up after a fault.
-    pub is_lower_bound: bool,
+    pub(crate) is_lower_bound: bool,
     /// The time after which nothing could affect the clients: that of their last activity, if no work was left.
     pub(super) work_end_ns: u64,
 }

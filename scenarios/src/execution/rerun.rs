@@ -50,7 +50,7 @@ impl Rerun {
     }
 
     /// Runs the first [`SEEDS`] seeds of a row, each of which draws its own faults.
-    pub fn of_row(scenario: &Scenario, row: Row) -> impl Iterator<Item = Rerun> {
+    pub(crate) fn of_row(scenario: &Scenario, row: Row) -> impl Iterator<Item = Rerun> {
         (0..SEEDS).filter_map(move |seed| Rerun::of(scenario.run_config(row, seed)))
     }
 

@@ -57,7 +57,7 @@ pub struct RowResult {
     /// The number of seeds run.
     pub seeds: u64,
     /// The number of seeds with a safety violation, a liveness failure or unfinished work.
-    pub violating_seeds: u64,
+    pub(crate) violating_seeds: u64,
     /// The first seed with a violation.
     pub first_violating_seed: Option<u64>,
     /// Grants over all seeds.
@@ -69,13 +69,13 @@ pub struct RowResult {
     /// Time in which several workers believed that they hold the lock, in nanoseconds.
     pub double_holder_ns: u64,
     /// Time in which the service had several owners, in nanoseconds.
-    pub double_grant_ns: u64,
+    pub(crate) double_grant_ns: u64,
     /// Time spent waiting for acquire and release responses respectively, in nanoseconds.
-    pub lock_ns: [u64; 2],
+    pub(crate) lock_ns: [u64; 2],
     /// Total time of all workers, in nanoseconds.
-    pub all_workers_ns: u64,
+    pub(crate) all_workers_ns: u64,
     /// The maximum number of simultaneous holders.
-    pub max_holders: u32,
+    pub(crate) max_holders: u32,
     /// Latency of acquires, in nanoseconds.
     acquire_ns: Histogram<u64>,
     /// The contract over all seeds.
@@ -105,7 +105,7 @@ pub struct RowResult {
     #[doc(alias = "timed_out")]
     pub cut_off: u64,
     /// The liveness failures in which clients could not obtain the lock, as opposed to livelocks.
-    pub stuck_seeds: u64,
+    pub(crate) stuck_seeds: u64,
     /// The number of failed or unfinished runs in which each obstacle occurred.
     pub obstacles: BTreeMap<Obstacle, u64>,
     /// Planned jobs over all seeds.
@@ -116,7 +116,7 @@ pub struct RowResult {
     /// Accepted writes and charges, over all seeds.
     pub writes_applied: u64,
     /// Whether every resource left a record in every seed.
-    pub data_known: bool,
+    pub(crate) data_known: bool,
     /// For each party of [`Party::ALL`], the seeds in which it is blamed.
     blame: [u64; Party::ALL.len()],
     /// The first finding that blames each party.
@@ -132,7 +132,7 @@ pub struct RowResult {
     /// The violated assumptions.
     pub assumptions: Assumptions,
     /// Simulated time over all seeds, in nanoseconds.
-    pub simulated_ns: u64,
+    pub(crate) simulated_ns: u64,
     /// The digests of the runs, concatenated in seed order.
     digests: Vec<u8>,
 }
@@ -288,7 +288,7 @@ impl RowResult {
     }
 
     /// Returns `true` if the scenario exists to show this row's availability.
-    pub fn is_about_availability(&self) -> bool {
+    pub(crate) fn is_about_availability(&self) -> bool {
         self.has_bounds || self.row.workload.elects_leader()
     }
 
@@ -316,12 +316,12 @@ impl RowResult {
     }
 
     /// Returns the 95 % interval for the fraction of seeds with a nonzero count.
-    pub fn interval(&self, count: Count) -> Interval {
+    pub(crate) fn interval(&self, count: Count) -> Interval {
         Interval::wilson(self.tally(count).seeds, self.seeds)
     }
 
     /// Returns the number of seeds that violated a guarantee.
-    pub fn breaches(&self, promise: Promise) -> u64 {
+    pub(crate) fn breaches(&self, promise: Promise) -> u64 {
         self.breaches[promise as usize]
     }
 
@@ -331,7 +331,7 @@ impl RowResult {
     }
 
     /// Returns the first finding that blames a party.
-    pub fn first_blamed(&self, party: Party) -> Option<Example> {
+    pub(crate) fn first_blamed(&self, party: Party) -> Option<Example> {
         self.first_blamed[party as usize]
     }
 

@@ -307,7 +307,6 @@ fn summarise(config: &RunConfig, output: &RunOutput, mut analysis: Analysis, dig
         struck,
         planned_jobs: config.planned_jobs(),
         analysis,
-        stuck_allowed_ns: allowance_ns(config, output),
     }
 }
 

@@ -61,7 +61,7 @@ pub struct Probe {
     /// The number of nodes in the lock service.
     pub servers: u64,
     /// The names of those that store the lock.
-    pub lock_servers: Vec<String>,
+    pub(crate) lock_servers: Vec<String>,
     /// The first of each kind of the others, such as a pooler or a failover controller.
     pub helpers: Vec<String>,
 }

@@ -107,14 +107,14 @@ impl Timing {
 #[derive(Clone, Copy, Debug)]
 pub struct Leeway {
     /// The time after which a silent holder loses the lock. Zero if it never does.
-    pub expiry_ns: u64,
+    pub(crate) expiry_ns: u64,
     /// The most by which a client that polls comes later than one that has just arrived.
-    pub poll_ns: u64,
+    pub(crate) poll_ns: u64,
     /// The most of a lease that has passed at a grant. A session's lease runs from its last renewal.
-    pub age_at_grant_ns: u64,
+    pub(crate) age_at_grant_ns: u64,
     /// The shortest lease that the team has given, if it alone decides when a silent holder's lock passes on. An assumed lease
     /// is no bound.
-    pub bounding_lease_ns: Option<u64>,
+    pub(crate) bounding_lease_ns: Option<u64>,
 }
 
 impl Sighting {

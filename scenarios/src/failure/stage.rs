@@ -73,7 +73,7 @@ pub struct Stage {
     /// The incident as it is simulated.
     pub incident: Incident,
     /// The time after which a silent holder loses the lock, in nanoseconds. Zero if it never does.
-    pub expiry_ns: i64,
+    pub(crate) expiry_ns: i64,
     /// Whether a job ran twice, and the design's workload does not say what starts a job.
     may_be_scheduled: bool,
     /// The time after which the cause that is being staged ends by itself, in nanoseconds.
@@ -139,27 +139,27 @@ impl Stage {
     }
 
     /// Returns `true` if the lock belongs to a database's session or transaction, rather than being data in it.
-    pub fn is_held_by_database(&self) -> bool {
+    pub(crate) fn is_held_by_database(&self) -> bool {
         self.profile().lifetime.is_database_session()
     }
 
     /// Returns `true` if the team's lock may have a lease.
-    pub fn may_have_lease(&self) -> bool {
+    pub(crate) fn may_have_lease(&self) -> bool {
         self.profile().lifetime.has_lease() || self.design.is_borrowed()
     }
 
     /// Returns `true` if a silent holder may lose the team's lock.
-    pub fn may_expire(&self) -> bool {
+    pub(crate) fn may_expire(&self) -> bool {
         self.expiry_ns > 0 || self.design.is_borrowed()
     }
 
     /// Returns `true` if the team's lock may be re-entrant.
-    pub fn may_reenter(&self) -> bool {
+    pub(crate) fn may_reenter(&self) -> bool {
         self.profile().is_reentrant || self.design.is_borrowed()
     }
 
     /// Returns `true` if a job can outlast a lease that is not renewed, or the idle timeout of a lock without a lease.
-    pub fn is_outlasted(&self) -> bool {
+    pub(crate) fn is_outlasted(&self) -> bool {
         self.probe.is_outlasted()
             || self.probe.lease.is_zero() && self.expiry_ns <= self.design.parameters().work().high
     }
@@ -168,44 +168,44 @@ impl Stage {
         self.expiry_ns > 0 && !self.probe.renews
     }
 
-    pub fn is_scheduled(&self) -> bool {
+    pub(crate) fn is_scheduled(&self) -> bool {
         self.design.row.workload.pace == Pace::AtEachTick
     }
 
     /// Returns `true` if a working client keeps the lock for `ns`, give or take a reporter's rounding.
-    pub fn can_hold_for(&self, ns: i64) -> bool {
+    pub(crate) fn can_hold_for(&self, ns: i64) -> bool {
         !self.has_fixed_lease() || ns <= self.expiry_ns + self.expiry_ns / 4
     }
 
     /// Returns this design as a scheduled job. Returns `None` if it is not one, and the symptom does not suggest that.
-    pub fn as_schedule(&self) -> Option<Stage> {
+    pub(crate) fn as_schedule(&self) -> Option<Stage> {
         let workload =
             catalogue::workload("tick").filter(|_| self.may_be_scheduled || self.is_scheduled())?;
         Some(self.with_row(with_workload(self.design.row, workload)))
     }
 
     /// Returns this design with clients that wait for the lock, and then take the next of their shared jobs.
-    pub fn as_queue(&self) -> Stage {
+    pub(crate) fn as_queue(&self) -> Stage {
         self.with_row(with_workload(self.design.row, invoice()))
     }
 
     /// Returns this design with jobs that no other client can take over, if it has a queue of them.
-    pub fn with_own_jobs(&self) -> Stage {
+    pub(crate) fn with_own_jobs(&self) -> Stage {
         let row = self.design.row;
         self.with_row(if row.workload == invoice() { with_workload(row, &WORKLOADS[0]) } else { row })
     }
 
     /// Returns this stage with the team's kind of schedule, instead of cron.
-    pub fn with_own_schedule(&self) -> Stage {
+    pub(crate) fn with_own_schedule(&self) -> Stage {
         Stage { keeps_phases: true, ..self.clone() }
     }
 
     /// Returns this stage with runs that are long enough for a cause that ends by itself after `ns`.
-    pub fn outlasting(&self, ns: i64) -> Stage {
+    pub(crate) fn outlasting(&self, ns: i64) -> Stage {
         Stage { cause_ns: ns.min(WAIT_MAX_NS), ..self.clone() }
     }
 
-    pub fn with_row(&self, row: Row) -> Stage {
+    pub(crate) fn with_row(&self, row: Row) -> Stage {
         Stage { design: Design { row, ..self.design.clone() }, probe: self.probe.clone(), ..*self }
     }
 
@@ -236,7 +236,7 @@ impl Stage {
     }
 
     /// Stages many clients and, behind a pooler, other traffic. A pooler shows its flaw only when two requests meet in it.
-    pub fn crowded(&self) -> Option<Form> {
+    pub(crate) fn crowded(&self) -> Option<Form> {
         let clients = if self.design.sets("clients") {
             self.design.parameters().flag("clients")
         } else {
@@ -257,7 +257,7 @@ impl Stage {
     }
 
     /// Stages faults and space-separated settings. The control has neither.
-    pub fn form(&self, load: Load, faults: &[Fault], settings: &str) -> Option<Form> {
+    pub(crate) fn form(&self, load: Load, faults: &[Fault], settings: &str) -> Option<Form> {
         let scenario = self.scenario(load, faults, settings)?;
         Some(Form::new(scenario, self.design.row, Some(self.scenario(load, &[], "")?)))
     }

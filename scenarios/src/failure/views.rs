@@ -86,7 +86,7 @@ impl Failure {
     }
 
     /// Returns the entry of a bug that the checker has found in a history.
-    pub fn of_bug(bug: ClientBug) -> &'static Failure {
+    pub(crate) fn of_bug(bug: ClientBug) -> &'static Failure {
         match bug {
             ClientBug::NoLock => &calls::NO_LOCK,
             ClientBug::AnotherLock => &calls::DIFFERENT_NAMES,

@@ -18,7 +18,7 @@ const SHOWN_MAX: usize = 20;
 const OTHERS_MAX: usize = 5;
 /// A summary of a directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Contents {
+pub(crate) struct Contents {
     directory: PathBuf,
     /// The scenario files, each with its title or error.
     scenarios: Vec<(PathBuf, String)>,

@@ -27,7 +27,7 @@ pub struct Setting {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Section {
     /// The header, such as `[parameters]`. Empty for the top level.
-    pub heading: &'static str,
+    pub(crate) heading: &'static str,
     /// The values, in display order.
     pub settings: Vec<Setting>,
 }

@@ -139,7 +139,7 @@ pub fn counterexample(
 }
 
 /// Returns the command that sweeps a parameter for one row.
-pub fn vary(program: &Program, scenario: &Scenario, vary: &Vary, row: Row) -> String {
+pub(crate) fn vary(program: &Program, scenario: &Scenario, vary: &Vary, row: Row) -> String {
     format!(
         "{program} scenario {} --vary {}{}{}",
         quoted(&scenario.argument),

@@ -10,7 +10,7 @@ use crate::definition::scenario::Scenario;
 use crate::file::overrides::SetError;
 
 /// The maximum number of values in a sweep, which keeps its table readable.
-pub const VALUES_MAX: usize = 200;
+pub(crate) const VALUES_MAX: usize = 200;
 
 /// A parameter and the values to sweep.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -28,7 +28,7 @@ pub struct Point<'a> {
     /// The value in command-line syntax.
     pub value: &'a str,
     /// The results of all rows.
-    pub results: &'a Results,
+    pub(crate) results: &'a Results,
 }
 
 /// Maximum number of rows that get their own curves.
@@ -200,17 +200,4 @@ pub fn sweep_csv(sweep: &Sweep, results: &[Results]) -> Result<String, csv::Erro
         points
             .map(|(point, results)| (point.values.clone(), results, Verdicts::of(&point.scenario, results))),
     )
-}
-
-/// Renders the requirements that failed for one value, with replay commands.
-pub fn alarms(
-    scenario: &Scenario,
-    vary: &Vary,
-    point: &Point<'_>,
-    failures: &[Failure],
-    view: View<'_>,
-) -> String {
-    let values = format!("{}={}", vary.key, point.value);
-    let checks = failures.iter().map(|failure| failed_check(scenario, failure, Some(&values), view.program));
-    view.render(&Vec::from_iter(checks.flat_map(|check| [Block::Gap, check])))
 }

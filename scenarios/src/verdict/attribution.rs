@@ -9,7 +9,7 @@ use crate::definition::parameters::Parameter;
 
 /// The causes of one failure, as experiments have shown them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Attribution {
+pub(crate) struct Attribution {
     /// Groups of faults. Each group reproduces the failure, and stops doing so without any one of its faults.
     /// Empty if the failure needs no fault.
     pub causes: Vec<Vec<Fault>>,

@@ -44,9 +44,9 @@ pub struct Case<'a> {
     /// The simulation, or `None` if the history cannot be run again.
     pub run: Option<Baseline<'a>>,
     /// The availability of the lock.
-    pub availability: Availability,
+    pub(crate) availability: Availability,
     /// The liveness of `run`.
-    pub liveness: Option<Liveness>,
+    pub(crate) liveness: Option<Liveness>,
     /// The causes of the failure that is being explained, or `None` if no experiment has looked for them.
     pub(crate) attribution: Option<&'a Attribution>,
     /// The longest job that the team declared, which an experiment may have replaced with a shorter one.
@@ -55,7 +55,7 @@ pub struct Case<'a> {
 
 impl<'a> Case<'a> {
     /// The wait below which an outage is an ordinary handover, in nanoseconds.
-    pub const HANDOVER_NS: u64 = 1_000_000_000;
+    pub(crate) const HANDOVER_NS: u64 = 1_000_000_000;
 
     /// Creates the case of a history that cannot be run again.
     pub fn recorded(
@@ -123,13 +123,13 @@ impl<'a> Case<'a> {
     }
 
     /// Returns `true` if the run is known to be a liveness failure.
-    pub fn fails_liveness(&self) -> bool {
+    pub(crate) fn fails_liveness(&self) -> bool {
         self.liveness.is_some_and(|liveness| liveness.verdict() == Verdict::Fail)
     }
 
     /// Returns the outage that calls for an explanation: the one in which a stuck run ended, or else the
     /// longest. That must last at least [`HANDOVER_NS`](Self::HANDOVER_NS), unless the run has stalled.
-    pub fn long_outage(&self) -> Option<Outage> {
+    pub(crate) fn long_outage(&self) -> Option<Outage> {
         // A recorded history has no verdict on liveness, so a client that waits at its end stands in for one.
         let is_stuck = self
             .liveness
@@ -141,19 +141,14 @@ impl<'a> Case<'a> {
     }
 
     /// Returns `true` if a server restarts at `time_ns`, and needs time to load its data.
-    pub fn starts_loading_at(&self, time_ns: u64) -> bool {
+    pub(crate) fn starts_loading_at(&self, time_ns: u64) -> bool {
         self.run
             .and_then(|run| startup(run.config, self.header, self.until(time_ns)))
             .is_some_and(|loading| loading.start == time_ns)
     }
 
-    /// Returns `true` if the run simulates a lock of this family.
-    pub fn is_family(&self, name: &str) -> bool {
-        self.model().is_some_and(|lock| lock.family.name == name)
-    }
-
     /// Returns the application's misuse of its library, if it is known.
-    pub fn misuse(&self) -> Option<ClientMisuse> {
+    pub(crate) fn misuse(&self) -> Option<ClientMisuse> {
         self.run?.config.misuse()
     }
 
@@ -164,19 +159,19 @@ impl<'a> Case<'a> {
 
     /// Returns `true` if the application causes this finding with any lock, as by computing until its next
     /// check.
-    pub fn is_due_to_application(&self, finding: &Finding) -> bool {
+    pub(crate) fn is_due_to_application(&self, finding: &Finding) -> bool {
         self.run.is_some_and(|run| super::application_cause(run.config, finding).is_some())
     }
 
     /// Returns the node that a fault hits if that node takes no part in the run, so that the fault has no
     /// effect.
-    pub fn idle_target(&self, fault: &Nemesis) -> Option<NodeId> {
+    pub(crate) fn idle_target(&self, fault: &Nemesis) -> Option<NodeId> {
         let idle = nodes::idle(self.header, self.workload, self.run.map(|run| run.config.data()));
         nodes::idle_target(self.header, fault, &idle)
     }
 
     /// Returns `true` if a fault hits an idle node, or a disk or datagrams that its node does not use.
-    pub fn has_no_effect(&self, fault: &Nemesis) -> bool {
+    pub(crate) fn has_no_effect(&self, fault: &Nemesis) -> bool {
         let is_diskless = |node: NodeId| {
             let config = self.run?.config;
             let scene =
@@ -208,7 +203,7 @@ impl<'a> Case<'a> {
     }
 
     /// Returns the faults up to and including `time_ns`, latest first.
-    pub fn faults_until(&self, time_ns: u64) -> impl Iterator<Item = &'a Nemesis> + use<'a> {
+    pub(crate) fn faults_until(&self, time_ns: u64) -> impl Iterator<Item = &'a Nemesis> + use<'a> {
         self.until(time_ns).iter().rev().filter_map(|entry| match &entry.event {
             Event::Nemesis(fault) => Some(fault),
             _ => None,
@@ -217,7 +212,7 @@ impl<'a> Case<'a> {
 
     /// Returns those of the [`faults_until`](Self::faults_until) `time_ns` that no experiment has shown to be
     /// harmless.
-    pub fn suspects_until(&self, time_ns: u64) -> impl Iterator<Item = &'a Nemesis> + use<'a> {
+    pub(crate) fn suspects_until(&self, time_ns: u64) -> impl Iterator<Item = &'a Nemesis> + use<'a> {
         let case = *self;
         self.until(time_ns).iter().rev().filter_map(move |entry| match &entry.event {
             Event::Nemesis(fault) if !case.is_cleared(entry) => Some(fault),
@@ -227,7 +222,7 @@ impl<'a> Case<'a> {
 
     /// Returns, for each fault of the run's schedule, whether it fired and no experiment has shown it to be
     /// harmless.
-    pub fn needed_faults(&self) -> Vec<bool> {
+    pub(crate) fn needed_faults(&self) -> Vec<bool> {
         let is_harmless =
             |fault| self.attribution.is_some_and(|attribution| attribution.harmless.contains(fault));
         let faults = self.run.iter().flat_map(|run| run.config.faults.iter().zip(&run.result.struck));
@@ -239,18 +234,13 @@ impl<'a> Case<'a> {
         self.attribution.is_some_and(|attribution| attribution.clears(entry))
     }
 
-    /// Returns `true` if the lock's slot has started to move between servers by `time_ns`.
-    pub fn is_migrating(&self, time_ns: u64) -> bool {
-        self.notes().has(Note::SlotMove, ..=time_ns)
-    }
-
     /// Runs the simulation again to collect the notes of its models. A history alone has none.
-    pub fn notes(&self) -> Notes {
+    pub(crate) fn notes(&self) -> Notes {
         self.run.map(|run| run_for_notes(run.config)).unwrap_or_default()
     }
 
     /// Returns `true` if another acquire overwrote the finding's older grant before that had ended.
-    pub fn is_takeover(&self, finding: &Finding) -> bool {
+    pub(crate) fn is_takeover(&self, finding: &Finding) -> bool {
         let is_acquire = |op| operation_kind(self.entries, op) == Some(F::Acquire);
         self.has(|event| {
             matches!(event, Event::End(end)
@@ -314,7 +304,7 @@ impl<'a> Case<'a> {
     }
 
     /// Returns the name of the setting that ends an idle session, if the lock has one.
-    pub fn idle_setting(&self) -> Option<&'static str> {
+    pub(crate) fn idle_setting(&self) -> Option<&'static str> {
         self.run?.config.lock.profile().idle_setting.map(|setting| setting.name)
     }
 
@@ -339,7 +329,7 @@ impl<'a> Case<'a> {
     }
 
     /// Returns a case whose explanations leave out the faults that `attribution` has cleared.
-    pub fn attributed(&self, attribution: &'a Attribution) -> Case<'a> {
+    pub(crate) fn attributed(&self, attribution: &'a Attribution) -> Case<'a> {
         Case { attribution: Some(attribution), ..*self }
     }
 }

@@ -20,11 +20,11 @@ pub struct Comparison {
     /// The scenario's own fault comes first.
     pub lines: Vec<Line>,
     /// The overrides that change the fault itself, as `key=value`.
-    pub fault_settings: Vec<String>,
+    pub(crate) fault_settings: Vec<String>,
     /// The selected locks that have none of the settings.
-    pub unconcerned: Vec<&'static LockInfo>,
+    pub(crate) unconcerned: Vec<&'static LockInfo>,
     /// The proof for the fence of the first line, or else for one that was not proved before.
-    pub proof: Option<(FenceMode, Theorem)>,
+    pub(crate) proof: Option<(FenceMode, Theorem)>,
 }
 
 /// One experiment, without the overrides and with them.
@@ -177,7 +177,7 @@ impl Comparison {
     ///
     /// A milder one follows if only it shows what happened under the scenario's own fault, or if the overrides have made it
     /// more frequent.
-    pub fn anomalies(&self) -> Vec<Anomaly> {
+    pub(crate) fn anomalies(&self) -> Vec<Anomaly> {
         let own = &self.lines[0];
         let is_shown = |anomaly: &Anomaly| self.lines.iter().any(|line| line.shows(*anomaly));
         let worst = Anomaly::ALL.into_iter().find(is_shown).unwrap_or(Anomaly::WrongData);

@@ -38,7 +38,7 @@ impl Phase {
 
     /// Returns `true` if the lock failed in one checked history, and the storage kept the data correct by
     /// rejecting a write.
-    pub fn is_contained(analysis: &Analysis) -> bool {
+    pub(crate) fn is_contained(analysis: &Analysis) -> bool {
         Phase::of_run(analysis) == Phase::LockFailed && analysis.counts.writes_refused > 0
     }
 

@@ -42,14 +42,14 @@ impl RowResult {
 
     /// Returns `true` if a longer lease has made the built-in fault too small to matter, which is
     /// inconclusive.
-    pub fn has_outgrown_fault(&self) -> bool {
+    pub(crate) fn has_outgrown_fault(&self) -> bool {
         self.undersized.as_ref().is_some_and(|undersized| !undersized.is_judged)
     }
 
     /// Returns a clause that says that the fault is too small for the lease and how to resize it, whether or
     /// not the row is still judged.
     /// Only [`check_fault_sizes`](crate::experiment::undersized::check_fault_sizes) finds that out.
-    pub fn small_fault_note(&self) -> Option<&str> {
+    pub(crate) fn small_fault_note(&self) -> Option<&str> {
         self.undersized.as_ref().map(|undersized| undersized.reason.as_str())
     }
 
@@ -132,7 +132,7 @@ impl RowResult {
     }
 
     /// Returns `true` if at least 10 % of the runs that could show an anomaly hit the time limit.
-    pub fn is_often_cut_off(&self) -> bool {
+    pub(crate) fn is_often_cut_off(&self) -> bool {
         let cut_off = self.relevant_runs - self.complete_runs;
         cut_off > 0 && cut_off * 10 >= self.relevant_runs
     }

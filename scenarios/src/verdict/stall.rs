@@ -426,7 +426,7 @@ fn node_of(case: &Case<'_>, worker: WorkerId) -> Option<NodeId> {
 }
 
 /// Returns the node that a fault disables, or `None` if the event is not the start of such a fault.
-pub fn disabled_node(fault: &Nemesis) -> Option<NodeId> {
+pub(crate) fn disabled_node(fault: &Nemesis) -> Option<NodeId> {
     use Nemesis::{Busy, Disk, Exit, Kill, Links, PowerOff, Stop};
     match *fault {
         Stop { node, .. } | Busy { node } | Exit { node } | Kill { node } | PowerOff { node } => Some(node),

@@ -87,7 +87,7 @@ impl<'a> Baseline<'a> {
 
     /// Returns `true` if a scheduled job can outlast its interval, so that a working lock makes clients skip
     /// ticks.
-    pub fn skips_ticks(&self) -> bool {
+    pub(crate) fn skips_ticks(&self) -> bool {
         self.config.workload.pace == Pace::AtEachTick && *self.config.work.end() > self.config.tick_every
     }
 

@@ -77,15 +77,6 @@ impl<Out: Message> Peer<Out> {
         self.sender.send(message);
     }
 
-    /// Sends a message if the kernel can accept it now. Success does not imply delivery.
-    ///
-    /// # Errors
-    /// Returns [`SendError`] if the buffer is full or the connection has ended. The message was definitely
-    /// not sent.
-    pub fn try_send(&self, message: Out) -> Result<(), SendError<Out>> {
-        self.sender.try_send(message)
-    }
-
     /// Returns the connection's serial number, which is unique within a world.
     pub fn connection(&self) -> u32 {
         self.sender.end.serial

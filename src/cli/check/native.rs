@@ -20,11 +20,6 @@ use fencepost_scenarios::verdict::run::exit_of_history;
 /// not depend on when the lease would have expired.
 const FOREIGN_OPERATION_RULE: u8 = 1;
 
-/// Renders the guarantees, findings and blame of a Fencepost history, from its analysis alone.
-pub fn own(name: &str, analysis: &Analysis, view: View) -> String {
-    Native { analysis, history: None }.render(name, view)
-}
-
 /// An analysed Fencepost history.
 #[derive(Clone, Copy, Debug)]
 pub struct Native<'h> {
@@ -36,11 +31,6 @@ impl<'h> Native<'h> {
     /// Creates a report. Without the history, it names no clients and does not check linearizability.
     pub fn new(analysis: &'h Analysis, history: Option<(&'h Header, &'h [Entry])>) -> Self {
         Native { analysis, history }
-    }
-
-    /// Returns `true` if the history has no anomaly only because no operation succeeded.
-    pub fn is_vacuous(self) -> bool {
-        exit_of_history(self.analysis) == Exit::Inconclusive
     }
 
     /// Returns the party to blame for a finding, or `None` if the records do not decide.

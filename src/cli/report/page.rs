@@ -100,13 +100,6 @@ impl Part {
         Part { name: name.to_owned(), verdict, blocks, ..Part::default() }
     }
 
-    /// Builds the section for a history that was checked against a model.
-    pub fn judged(name: &str, judgement: &Judgement) -> Part {
-        let verdict = status_label(Status::of(&judgement.verdict));
-        let picture = counterexample(judgement, &LineLabels::default());
-        Part::new(name, verdict, picture, report::document(name, judgement, false))
-    }
-
     /// Builds the section for a history that its clients recorded.
     pub fn recorded(name: &str, report: &Report) -> Part {
         let verdict = recorded_label(report);

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use fencepost_input::shell::Program;
-use fencepost_review::suite::report::junit::whole_junit;
+use fencepost_review::suite::report::junit::junit;
 use fencepost_review::suite::{DesignOutcome, Report};
 use fencepost_scenarios::design::Design;
 use serde_json::{Value, json};
@@ -110,7 +110,7 @@ fn a_file_implies_the_same_workload_as_the_flags() {
 fn the_junit_file_of_an_interrupted_review_has_an_error() {
     let design = Design::parse("d.toml", &format!("{HEAD}lock = 'redis'")).unwrap();
     let report = Report { program: Program::named("fencepost"), seeds: None, outcomes: Vec::new() };
-    let xml = whole_junit(report.with(&[DesignOutcome::interrupted(&design)])).unwrap();
+    let xml = junit(report.with(&[DesignOutcome::interrupted(&design)])).unwrap();
     assert!(xml.contains("<error") && !xml.contains("<skipped"), "{xml}");
 }
 

@@ -30,47 +30,47 @@ pub(super) struct State {
     pub down: BTreeSet<Node>,
     pub paused: BTreeMap<Node, Pause>,
     /// The directed links that are cut, once for each fault that cuts them.
-    pub cuts: Vec<(Node, Node)>,
+    pub(crate) cuts: Vec<(Node, Node)>,
     /// The extra latency of each node's links.
-    pub latency: BTreeMap<Node, Duration>,
+    pub(crate) latency: BTreeMap<Node, Duration>,
     /// The requests on their way to the ledger.
     pub requests: Vec<InFlight>,
     /// The ledger's responses that their workers have not received.
-    pub responses: BTreeMap<OpId, Response>,
+    pub(crate) responses: BTreeMap<OpId, Response>,
     /// Whether the PostgreSQL standby has replaced the primary.
-    pub is_promoted: bool,
+    pub(crate) is_promoted: bool,
     /// The longest time by which the machine woke a thread or restarted a server late.
-    pub lag: Duration,
+    pub(crate) lag: Duration,
     /// The errors that adapters have reported. They do not stop the run.
-    pub errors: Errors,
+    pub(crate) errors: Errors,
     /// The first failure of the harness or of a process, which stops the run.
     pub error: Option<process::Error>,
-    pub is_over: bool,
+    pub(crate) is_over: bool,
     last_id: u64,
 }
 
 /// The pauses that are in effect on one node.
 pub(super) struct Pause {
     /// The number of faults that pause it.
-    pub depth: u32,
+    pub(crate) depth: u32,
     /// The start of the first.
     pub since: Instant,
 }
 
 pub(super) struct Client {
-    pub adapter: Arc<Adapter>,
+    pub(crate) adapter: Arc<Adapter>,
     /// The number of times that the client was killed.
-    pub deaths: u32,
+    pub(crate) deaths: u32,
     /// `holder` or `waiter`, with the time at which the client entered the role.
-    pub role: Option<(&'static str, Instant)>,
+    pub(crate) role: Option<(&'static str, Instant)>,
     /// The total duration of its finished pauses.
-    pub paused_for: Duration,
+    pub(crate) paused_for: Duration,
     /// The fault that will hold its next message to the ledger.
-    pub held_by: Option<usize>,
+    pub(crate) held_by: Option<usize>,
     /// Whether it has finished or given up all its jobs.
-    pub is_done: bool,
+    pub(crate) is_done: bool,
     /// Whether a permanent fault stopped it.
-    pub is_gone: bool,
+    pub(crate) is_gone: bool,
 }
 
 #[derive(Default)]
@@ -134,7 +134,7 @@ impl State {
         self.entries.push(Entry { index, time_ns, event });
     }
 
-    pub fn record_fault(&mut self, fault: Nemesis) {
+    pub(crate) fn record_fault(&mut self, fault: Nemesis) {
         self.record(Event::Nemesis(fault));
     }
 
@@ -144,26 +144,26 @@ impl State {
     }
 
     /// Allocates the ID of an operation, grant or debit.
-    pub fn next_id(&mut self) -> u64 {
+    pub(crate) fn next_id(&mut self) -> u64 {
         self.last_id += 1;
         self.last_id
     }
 
     /// Counts a fault as fired, unless it came so late that no two clients could still contend.
-    pub fn mark_fired(&mut self, fault: usize) {
+    pub(crate) fn mark_fired(&mut self, fault: usize) {
         self.faults[fault].has_fired |= self.clients.iter().filter(|client| !client.is_done).count() > 1;
     }
 
-    pub fn is_running(&self, node: Node) -> bool {
+    pub(crate) fn is_running(&self, node: Node) -> bool {
         !self.down.contains(&node) && !self.paused.contains_key(&node)
     }
 
-    pub fn latency_of(&self, node: Node) -> Duration {
+    pub(crate) fn latency_of(&self, node: Node) -> Duration {
         self.latency.get(&node).copied().unwrap_or_default()
     }
 
     /// Returns the live clients that have `role`, in the order in which they entered it.
-    pub fn clients_in(&self, role: &str) -> Vec<Node> {
+    pub(crate) fn clients_in(&self, role: &str) -> Vec<Node> {
         let since = |client: &Client| match role {
             "client" => Some(self.started),
             _ => client.role.filter(|(current, _)| *current == role).map(|(_, entered)| entered),

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct LogPosition {
     /// The term in which the entry was created.
-    pub term: u64,
+    pub(crate) term: u64,
     /// The log index, starting at 1.
     pub index: u64,
 }
@@ -28,7 +28,7 @@ pub struct Entry<C> {
     #[doc(alias = "position")]
     pub place: LogPosition,
     /// The proposal ID, or `None` for a leader's no-op entry.
-    pub proposal: Option<Proposal>,
+    pub(crate) proposal: Option<Proposal>,
     /// The command, or `None` for a leader's no-op entry.
     pub command: Option<C>,
 }

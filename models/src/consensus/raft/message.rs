@@ -20,9 +20,9 @@ impl MemberId {
 #[derive(Clone, Debug)]
 pub struct Message<C> {
     /// The sender's term or, in a pre-vote request or grant, the candidate's next term.
-    pub term: u64,
+    pub(crate) term: u64,
     /// The request or response.
-    pub rpc: Rpc<C>,
+    pub(crate) rpc: Rpc<C>,
 }
 
 /// The RPCs of the paper (figures 2 and 13), forwarded requests, and their responses.
@@ -93,7 +93,7 @@ impl<C> Rpc<C> {
     /// Returns `true` if the message may be sent before pending writes are durable. This lets a leader
     /// replicate and write in parallel (thesis, §10.2.1).
     #[doc(alias = "can_send_before_persist")]
-    pub fn may_overtake_the_disk(&self) -> bool {
+    pub(crate) fn may_overtake_the_disk(&self) -> bool {
         !matches!(self, Rpc::RequestVote { .. } | Rpc::Vote { .. } | Rpc::Appended { .. })
     }
 }

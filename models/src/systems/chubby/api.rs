@@ -25,7 +25,7 @@ pub enum Request {
 
 /// A response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Response {
+pub(crate) enum Response {
     /// The session whose lease starts now, and the time for which the master held the request.
     Lease(SessionId, Duration),
     /// The session has ended.

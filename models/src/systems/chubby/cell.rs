@@ -20,7 +20,7 @@ pub(super) type SessionId = LeaseId;
 
 /// The state of a replica.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Cell {
+pub(crate) struct Cell {
     files: BTreeMap<Text, File>,
     /// An index of the files that have a holder.
     #[serde(default)]

@@ -34,7 +34,7 @@ pub enum Request {
 
 /// A response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Response {
+pub(crate) enum Response {
     /// The session was created or renewed.
     Session(SessionId),
     /// The session does not exist.

@@ -23,7 +23,7 @@ pub(super) type SessionId = LeaseId;
 
 /// The state of a server.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Catalog {
+pub(crate) struct Catalog {
     keys: BTreeMap<Text, KvPair>,
     /// An index of the keys that have a session.
     #[serde(default)]
@@ -74,7 +74,7 @@ pub enum Reason {
 
 /// The metadata of a key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KvPair {
+pub(crate) struct KvPair {
     /// The session that holds the key, if any.
     pub session: Option<u64>,
     /// The number of acquisitions since the key was created.

@@ -70,7 +70,7 @@ pub enum Request {
 
 /// A response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Response {
+pub(crate) enum Response {
     /// The result of a lease grant or keepalive.
     Lease {
         /// The lease ID.

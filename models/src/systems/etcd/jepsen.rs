@@ -80,7 +80,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
 
 /// An etcd cluster in which each client is pinned to one server.
 #[derive(Debug)]
-pub struct OneServerEach(Etcd);
+pub(crate) struct OneServerEach(Etcd);
 
 impl Service for OneServerEach {
     type Client = JepsenLock;
@@ -106,7 +106,7 @@ impl Service for OneServerEach {
 
 /// The lock handle of Jepsen's client.
 #[derive(Clone, Debug)]
-pub struct JepsenLock {
+pub(crate) struct JepsenLock {
     node: Node,
     server: Rc<Endpoints<Request, Response>>,
     /// The library's separate keepalive stream.

@@ -21,7 +21,7 @@ pub(super) type Text = Arc<str>;
 
 /// The state of a server.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Store {
+pub(crate) struct Store {
     revision: u64,
     keys: BTreeMap<Text, KeyValue>,
     leases: BTreeMap<LeaseId, Lease>,
@@ -36,7 +36,7 @@ struct Lease {
 
 /// A key and its metadata.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KeyValue {
+pub(crate) struct KeyValue {
     /// The key.
     pub key: Text,
     /// The revision at which it was created.
@@ -105,7 +105,7 @@ pub enum Op {
 
 /// The result of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Output {
+pub(crate) enum Output {
     /// The command succeeded.
     Done,
     /// There is no such lease.

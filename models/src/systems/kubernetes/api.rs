@@ -17,7 +17,7 @@ pub enum Request {
 
 /// A response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Response {
+pub(crate) enum Response {
     /// An object, if there is one.
     Found(Option<Lease>),
     /// The updated object, or `None` on a version mismatch (`409 Conflict`).

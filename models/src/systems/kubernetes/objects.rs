@@ -19,7 +19,7 @@ pub(super) type Text = Arc<str>;
 
 /// The state of a server.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Objects {
+pub(crate) struct Objects {
     leases: BTreeMap<Text, Lease>,
     /// An index of the objects that have a holder.
     #[serde(default)]
@@ -30,11 +30,11 @@ pub struct Objects {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lease {
     /// `metadata.resourceVersion`, from a counter shared by all objects.
-    pub resource_version: u64,
+    pub(crate) resource_version: u64,
     /// `spec`.
-    pub spec: Spec,
+    pub(crate) spec: Spec,
     /// The version at which the current holder took over. The model uses it as the fencing token.
-    pub since_version: u64,
+    pub(crate) since_version: u64,
 }
 
 /// The part of a Lease object that its users write.

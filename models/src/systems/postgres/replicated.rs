@@ -121,7 +121,7 @@ pub(super) const FAULT_TARGETS: FaultTargets = FaultTargets {
 
 /// A PostgreSQL cluster managed by Patroni.
 #[derive(Debug)]
-pub struct PostgresPatroni {
+pub(crate) struct PostgresPatroni {
     group: Group,
 }
 

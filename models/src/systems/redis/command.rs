@@ -97,11 +97,11 @@ pub enum Command {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Copies {
     /// Whether a copy must be in an fsynced AOF (`WAITAOF`).
-    pub on_disk: bool,
+    pub(crate) on_disk: bool,
     /// 1 if the primary must also have fsynced the write, otherwise 0.
-    pub local: u32,
+    pub(crate) local: u32,
     /// The required number of replicas.
-    pub replicas: u32,
+    pub(crate) replicas: u32,
 }
 
 impl Copies {
@@ -110,7 +110,7 @@ impl Copies {
     pub(super) const CONNECTED: Copies = Copies::in_memory(u32::MAX);
 
     /// Returns a `WAIT` requirement.
-    pub const fn in_memory(replicas: u32) -> Self {
+    pub(crate) const fn in_memory(replicas: u32) -> Self {
         Copies { on_disk: false, local: 0, replicas }
     }
 

@@ -89,7 +89,7 @@ const NOT_AN_INTEGER: Reply = Reply::Error(RedisError::NotAnInteger);
 
 impl Keyspace {
     /// Executes a command at wall time `now_ms`, and appends its effects to `changes`.
-    pub fn execute(&mut self, now_ms: i64, command: &Command, changes: &mut Vec<Change>) -> Reply {
+    pub(crate) fn execute(&mut self, now_ms: i64, command: &Command, changes: &mut Vec<Change>) -> Reply {
         match command {
             Command::SetNxPx { key, value, px } => self.set_nx_px(now_ms, key, value, *px, changes),
             Command::Set { key, value, px } => self.set(now_ms, key, value, *px, changes),
@@ -169,7 +169,7 @@ impl Keyspace {
     }
 
     /// Runs the active expiry cycle, which deletes keys that have reached their deadline.
-    pub fn expire_cycle(&mut self, now_ms: i64, changes: &mut Vec<Change>) {
+    pub(crate) fn expire_cycle(&mut self, now_ms: i64, changes: &mut Vec<Change>) {
         let due = self.deadlines.iter().take_while(|(deadline, _)| now_ms >= *deadline);
         let keys: BTreeSet<Text> = due.map(|(_, key)| key.clone()).collect();
         for key in keys {
@@ -183,7 +183,7 @@ impl Keyspace {
     }
 
     /// Returns the earliest deadline of any key.
-    pub fn next_deadline_ms(&self) -> Option<i64> {
+    pub(crate) fn next_deadline_ms(&self) -> Option<i64> {
         self.deadlines.first().map(|(deadline_ms, _)| *deadline_ms)
     }
 

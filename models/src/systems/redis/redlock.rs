@@ -53,7 +53,7 @@ use crate::resources::access::OwnConnection;
 
 /// A Redlock client.
 #[derive(Clone, Debug)]
-pub struct Redlock {
+pub(crate) struct Redlock {
     node: Node,
     library: &'static Library,
     variation: Option<Variation>,

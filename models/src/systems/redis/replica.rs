@@ -9,7 +9,7 @@ use super::keyspace::{Change, Item, Keyspace};
 
 impl Keyspace {
     /// Returns the changes that recreate this keyspace, on a replica or after a restart.
-    pub fn snapshot(&self) -> Vec<Change> {
+    pub(crate) fn snapshot(&self) -> Vec<Change> {
         let stored = |(key, item): (&Text, &Item)| Change::Stored {
             key: key.clone(),
             value: item.value.clone(),
@@ -35,7 +35,7 @@ impl Keyspace {
     }
 
     /// Executes a command, rejecting writes with `why`. A script runs until its first write.
-    pub fn execute_read_only(&self, now_ms: i64, command: &Command, why: RedisError) -> Reply {
+    pub(crate) fn execute_read_only(&self, now_ms: i64, command: &Command, why: RedisError) -> Reply {
         match command {
             Command::Get { key } => {
                 self.read_only(now_ms, key).map_or(Reply::Nil, |value| Reply::Bulk(value.clone()))
@@ -72,7 +72,7 @@ impl Keyspace {
     }
 
     /// Returns the key, value and deadline of every entry that has not expired at `now_ms`.
-    pub fn living(&self, now_ms: i64) -> impl Iterator<Item = (&Text, &Text, Option<i64>)> {
+    pub(crate) fn living(&self, now_ms: i64) -> impl Iterator<Item = (&Text, &Text, Option<i64>)> {
         let lives = move |item: &Item| item.deadline_ms.is_none_or(|deadline_ms| now_ms <= deadline_ms);
         let living = self.items.iter().filter(move |(_, item)| lives(item));
         living.map(|(key, item)| (key, &item.value, item.deadline_ms))

@@ -71,7 +71,7 @@ pub enum Call {
 
 /// A response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Response {
+pub(crate) enum Response {
     /// A live session and its negotiated timeout.
     Session(SessionId, Duration),
     /// The response to a ping.

@@ -24,7 +24,7 @@ pub(super) type SessionId = LeaseId;
 /// The state of a server. A path that ends with `/` is a directory. Curator creates directories as
 /// *containers*, which are eventually deleted once empty.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Tree {
+pub(crate) struct Tree {
     nodes: BTreeMap<Text, Znode>,
     sessions: BTreeMap<SessionId, Session>,
     /// The next sequence number of each directory.
@@ -136,7 +136,7 @@ pub enum Command {
 
 /// The result of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Output {
+pub(crate) enum Output {
     /// The command succeeded.
     Done,
     /// `NoNode`: the znode does not exist.

@@ -59,11 +59,11 @@ pub(crate) struct Cell {
     /// A phrase that needs no legend.
     pub long: &'static str,
     /// The legend's entry for `short`.
-    pub meaning: &'static str,
+    pub(crate) meaning: &'static str,
     /// Whether the test failed because work stopped, rather than because the data or the lock did.
-    pub is_outage: bool,
+    pub(crate) is_outage: bool,
     /// Whether a proof stands in for runs that the lock's model does not allow.
-    pub is_only_proved: bool,
+    pub(crate) is_only_proved: bool,
 }
 
 impl Cell {

@@ -9,18 +9,13 @@ use fencepost_reports::render::github::{escape_message, escape_property};
 use fencepost_reports::render::markdown;
 
 use crate::review::report::answer;
-use crate::suite::report::{problems, whole_totals};
+use crate::suite::report::{problems, totals};
 use crate::suite::{DesignOutcome, Report, Status, Whole};
 
 /// GitHub rejects summaries over 1 MiB. This leaves room for other writers.
 const SUMMARY_MAX: usize = 900 * 1024;
 /// GitHub's limit per step.
 const ANNOTATIONS_MAX: usize = 10;
-
-/// Renders a Markdown table of the scenarios, followed by their problems.
-pub fn summary(report: &Report) -> String {
-    whole_summary(report.with(&[]))
-}
 
 fn sign(status: Status) -> &'static str {
     match status {
@@ -34,10 +29,10 @@ fn message(outcome: &DesignOutcome) -> String {
     outcome.review.as_ref().map_or_else(String::clone, answer::in_short)
 }
 
-/// Like [`summary`], with a table of the designs first.
-pub fn whole_summary(whole: Whole<'_>) -> String {
+/// Renders a Markdown table of the scenarios, followed by their problems.
+pub fn summary(whole: Whole<'_>) -> String {
     let Whole { report, designs, .. } = whole;
-    let mut blocks = vec![Block::Title(format!("Locks: {}", whole_totals(whole)))];
+    let mut blocks = vec![Block::Title(format!("Locks: {}", totals(whole)))];
     if !designs.is_empty() {
         let row = |design: &DesignOutcome| {
             vec![sign(design.status()).to_owned(), design.file.clone(), message(design)]
@@ -74,11 +69,6 @@ pub fn whole_summary(whole: Whole<'_>) -> String {
     truncate(markdown::render(&blocks, 3))
 }
 
-/// Renders workflow commands that attach each problem to its scenario file.
-pub fn annotations(report: &Report) -> String {
-    whole_annotations(report.with(&[]))
-}
-
 /// Returns the level of an annotation, or `None` if the status needs none.
 fn level(status: Status) -> Option<&'static str> {
     match status {
@@ -88,8 +78,8 @@ fn level(status: Status) -> Option<&'static str> {
     }
 }
 
-/// Like [`annotations`], for design files too.
-pub fn whole_annotations(Whole { report, designs, .. }: Whole<'_>) -> String {
+/// Renders workflow commands that attach each problem to its scenario file.
+pub fn annotations(Whole { report, designs, .. }: Whole<'_>) -> String {
     let mut all = Vec::new();
     for design in designs {
         let Some(level) = level(design.status()) else { continue };

@@ -19,15 +19,7 @@ use crate::suite::{Outcome, Report, Trouble, Verdict, Whole};
 ///
 /// # Errors
 /// Fails if serialization does.
-pub fn junit(report: &Report) -> Result<String, SerializeError> {
-    whole_junit(report.with(&[]))
-}
-
-/// Like [`junit`], with a test suite for each design too.
-///
-/// # Errors
-/// Fails if serialization does.
-pub fn whole_junit(Whole { report, designs, .. }: Whole<'_>) -> Result<String, SerializeError> {
+pub fn junit(Whole { report, designs, .. }: Whole<'_>) -> Result<String, SerializeError> {
     let scenarios = report.outcomes.iter().map(|outcome| test_suite(outcome, &report.program));
     let designs = designs.iter().map(|outcome| junit::test_suite(outcome, &report.program));
     render::junit::render("suite", scenarios.chain(designs).collect())

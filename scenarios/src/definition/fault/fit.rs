@@ -20,7 +20,7 @@ pub struct Misfit {
     /// The reason for the conflict.
     pub why: String,
     /// A suggested correction.
-    pub help: Option<String>,
+    pub(crate) help: Option<String>,
 }
 
 /// Checks that the parts of a fault are consistent, assuming that every name in it exists.

@@ -27,7 +27,7 @@ pub const AT: Key = key(
     "{ point = \"before-write\", occurrence = 1 }",
 );
 /// The keys that every fault has.
-pub const FAULT: &[Key] = &[WHAT, TARGET, AT];
+pub(crate) const FAULT: &[Key] = &[WHAT, TARGET, AT];
 
 /// The allowed range of a time trigger.
 pub const TIME: Bound = duration("at", 0);
@@ -40,11 +40,11 @@ pub const LASTS: Key = number(
     "\"8s..20s\"",
 );
 /// The required `duration` of a fault that must end.
-pub const LASTS_NEEDED: Key = Key { absent: Refused, ..LASTS };
+pub(crate) const LASTS_NEEDED: Key = Key { absent: Refused, ..LASTS };
 
-pub const POINT: Key =
+pub(crate) const POINT: Key =
     key("point", Value::Name(Names::Points), Refused, "the point in the target's code", "\"before-write\"");
-pub const PASSING: Key = number(
+pub(crate) const PASSING: Key = number(
     count("occurrence", INTEGER_MAX),
     Default("1"),
     "fires the nth time that the point is reached, counted over all nodes of the target",
@@ -53,8 +53,8 @@ pub const PASSING: Key = number(
 /// The keys of `at` with a point.
 pub const POINT_KEYS: &[Key] = &[POINT, PASSING];
 
-pub const EVENT: Key = key("event", Value::Name(Names::Events), Refused, "the event", "\"grant\"");
-pub const OCCURRENCE: Key = number(
+pub(crate) const EVENT: Key = key("event", Value::Name(Names::Events), Refused, "the event", "\"grant\"");
+pub(crate) const OCCURRENCE: Key = number(
     count("occurrence", INTEGER_MAX),
     Default("1"),
     "fires on the nth occurrence of the event, counted over all nodes",
@@ -66,7 +66,7 @@ pub const AFTER: Key =
 pub const EVENT_KEYS: &[Key] = &[EVENT, OCCURRENCE, AFTER];
 
 /// Returns the names of the keys of all fault kinds.
-pub fn names_of_all() -> Vec<&'static str> {
+pub(crate) fn names_of_all() -> Vec<&'static str> {
     let own = super::kinds::all().flat_map(|kind| kind.own_keys());
     distinct([WHAT, PRESET, TARGET, AT, LASTS].into_iter().chain(own).map(|key| key.name))
 }

@@ -65,16 +65,9 @@ pub enum End {
 }
 
 impl End {
-    /// Returns the description of the ending.
-    pub fn meaning(self) -> &'static str {
-        match self {
-            End::IfWanted(meaning) | End::Always(meaning) | End::ByItself(meaning) => meaning,
-        }
-    }
-
     /// Returns the `duration` key, or `None` if the fault takes none.
     #[doc(alias = "duration")]
-    pub fn lasts(self) -> Option<Key> {
+    pub(crate) fn lasts(self) -> Option<Key> {
         match self {
             End::IfWanted(_) => Some(LASTS),
             End::Always(_) => Some(LASTS_NEEDED),

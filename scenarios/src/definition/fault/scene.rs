@@ -62,7 +62,7 @@ pub const PARTS: &[Part] = &[
 #[derive(Clone, Debug)]
 pub struct Scene {
     /// The groups of nodes.
-    pub groups: Vec<&'static FaultTargets>,
+    pub(crate) groups: Vec<&'static FaultTargets>,
     /// The number of clients.
     pub clients: Span,
 }

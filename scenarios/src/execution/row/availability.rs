@@ -114,7 +114,7 @@ impl RowResult {
     }
 
     /// Returns the number of runs in which every waiter gave up, so that nothing contended for the rest of a grant.
-    pub fn uncontended_runs(&self) -> u64 {
+    pub(crate) fn uncontended_runs(&self) -> u64 {
         self.availability.uncontended
     }
 }

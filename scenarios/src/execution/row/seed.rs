@@ -20,12 +20,10 @@ pub struct SeedResult {
     pub end: RunEnd,
     /// The checker's analysis of the history.
     pub analysis: Analysis,
-    /// The [allowance](crate::Liveness::allowance_ns) of the run, in nanoseconds.
-    pub stuck_allowed_ns: u64,
     /// The number of distinct jobs planned.
     pub planned_jobs: u64,
     /// The possible causes of unfinished jobs.
-    pub obstacles: BTreeSet<Obstacle>,
+    pub(crate) obstacles: BTreeSet<Obstacle>,
     /// Whether each of the scenario's faults fired before all work was done.
     #[doc(alias = "fired")]
     pub struck: Vec<bool>,

@@ -49,7 +49,7 @@ impl Share {
     ///
     /// Source: W. G. Cochran, "Sampling Techniques" (1977), section 2.11. If the numerator is zero, this falls back
     /// to the Wilson interval over runs.
-    pub fn interval(&self) -> Interval {
+    pub(crate) fn interval(&self) -> Interval {
         if self.part == 0 {
             return Interval::wilson(0, self.runs);
         }

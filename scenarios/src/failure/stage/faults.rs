@@ -24,7 +24,7 @@ impl Stage {
     }
 
     /// Stages a fault of the first holder, for each time at which a second client may then come.
-    pub fn hitting_holder(
+    pub(crate) fn hitting_holder(
         &self,
         work: Span,
         what: &FaultKind,
@@ -44,18 +44,18 @@ impl Stage {
     }
 
     /// Stages a fault that stops the holder during its job.
-    pub fn stopping_job(&self, what: &FaultKind, lasts_ns: Option<i64>) -> Option<Form> {
+    pub(crate) fn stopping_job(&self, what: &FaultKind, lasts_ns: Option<i64>) -> Option<Form> {
         self.fault(self.usual_load(), what.clone(), role("holder"), self.during_job(), lasts_ns)
     }
 
     /// Stages a fault that stops a client: first during its job, and then between any two of its requests, where it can leave
     /// more behind than a lease.
-    pub fn stopping_holder(&self, what: &FaultKind, lasts_ns: Option<i64>) -> Vec<Option<Form>> {
+    pub(crate) fn stopping_holder(&self, what: &FaultKind, lasts_ns: Option<i64>) -> Vec<Option<Form>> {
         [self.stopping_job(what, lasts_ns)].into_iter().chain(self.at_each_response(what, lasts_ns)).collect()
     }
 
     /// Stages a fault of a client at each response of its acquire, its first renewal and its release.
-    pub fn at_each_response(&self, what: &FaultKind, lasts_ns: Option<i64>) -> Vec<Option<Form>> {
+    pub(crate) fn at_each_response(&self, what: &FaultKind, lasts_ns: Option<i64>) -> Vec<Option<Form>> {
         let load = self.light_load();
         let Some(calm) = self.plain(load) else { return Vec::new() };
         let (responses, _) = responses(&calm.scenario.run_config(calm.row, 0));
@@ -70,12 +70,12 @@ impl Stage {
     }
 
     /// Returns an instant in the first of the usual jobs, however short that is.
-    pub fn during_job(&self) -> Trigger {
+    pub(crate) fn during_job(&self) -> Trigger {
         after_grant((self.usual_load().work.low / 2).clamp(1, 100 * MS))
     }
 
     /// Returns an instant between the first grant and the arrival of the second client.
-    pub fn soon_after_grant(&self) -> Trigger {
+    pub(crate) fn soon_after_grant(&self) -> Trigger {
         after_grant((self.contended_load().late_ns / 3).clamp(MS, 100 * MS))
     }
 

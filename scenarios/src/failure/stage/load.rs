@@ -37,24 +37,24 @@ impl Stage {
     }
 
     /// Returns the shortest jobs that the team has, beside which a fault or an outage stands out.
-    pub fn light_load(&self) -> Load {
+    pub(crate) fn light_load(&self) -> Load {
         self.load(self.work_near(SECOND), 6)
     }
 
     /// Returns many jobs that end just before the second client came. A mistake at the handover may need many attempts.
-    pub fn handover_load(&self) -> Load {
+    pub(crate) fn handover_load(&self) -> Load {
         self.load(self.incident.apart_ns.map_or(self.work(SECOND), |ns| self.work_near(ns - ns / 10)), 8)
     }
 
     /// Returns the longest of the usual jobs, during which a scheduled second client comes.
-    pub fn contended_load(&self) -> Load {
+    pub(crate) fn contended_load(&self) -> Load {
         let usual = self.usual_load();
         let late_ns = self.incident.apart_ns.unwrap_or(usual.work.high / 2);
         Load { work: Span::exactly(usual.work.high), late_ns, ..usual }
     }
 
     /// Returns one job, after whose lease a scheduled second client comes.
-    pub fn load_after_expiry(&self, work: Span) -> Load {
+    pub(crate) fn load_after_expiry(&self, work: Span) -> Load {
         // The margin covers the drift of the server's clock and the network's latency.
         let expired_ns = self.expiry_ns + self.expiry_ns / 100 + 100 * MS;
         Load { late_ns: self.incident.apart_ns.unwrap_or(0).max(expired_ns), ..self.load(work, 1) }
@@ -62,7 +62,7 @@ impl Stage {
 
     /// Returns a time by which the lease has ended and the second client has come, in nanoseconds. Some services take two
     /// leases to expire one.
-    pub fn beyond_lease_ns(&self) -> i64 {
+    pub(crate) fn beyond_lease_ns(&self) -> i64 {
         (2 * self.expiry_ns + 10 * SECOND).max(self.beyond_apart_ns())
     }
 
@@ -77,7 +77,7 @@ impl Stage {
     }
 
     /// Returns a job length like [`work`](Self::work), but only the nearest one of the team's range.
-    pub fn work_near(&self, ns: i64) -> Span {
+    pub(crate) fn work_near(&self, ns: i64) -> Span {
         // A job that outlasted the lease would be a cause of its own, and mask the one that is being tried.
         let ns = if self.has_fixed_lease() { ns.min(self.expiry_ns / 5 * 4) } else { ns }.max(MS);
         let Span { low, high } = self.design.parameters().work();
@@ -85,7 +85,7 @@ impl Stage {
     }
 
     /// Returns `lock_at_least`, the time for which even a short job keeps the lock, or zero.
-    pub fn least_hold_ns(&self) -> i64 {
+    pub(crate) fn least_hold_ns(&self) -> i64 {
         self.design.parameters().get("lock_at_least").map_or(0, |parameter| parameter.span.high)
     }
 
@@ -110,7 +110,7 @@ impl Stage {
     }
 
     /// Returns the interval to simulate, or zero if the job has no schedule.
-    pub fn tick_ns(&self, load: Load) -> i64 {
+    pub(crate) fn tick_ns(&self, load: Load) -> i64 {
         // The ticks of a run must outlast the wait, or an outage that ends would seem endless.
         let least_ns = if self.is_outage() { self.wait_ns() / (TICKS_MAX / 5) / MS * MS } else { 0 };
         if self.is_scheduled() { self.given_tick_ns().map_or(load.tick_ns, |ns| ns.max(least_ns)) } else { 0 }

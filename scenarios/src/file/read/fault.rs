@@ -20,7 +20,7 @@ use crate::file::read::numbers::Scope;
 
 /// A parsed fault and its 1-based line.
 pub(crate) struct Read {
-    pub template: Template,
+    pub(crate) template: Template,
     pub line: usize,
 }
 

@@ -75,7 +75,7 @@ pub(in crate::systems::redis) const ADVICE: &[Advice] =
 
 /// N independent Redis servers.
 #[derive(Debug)]
-pub struct Servers {
+pub(crate) struct Servers {
     servers: Vec<Rc<Records>>,
     access: Availability,
 }

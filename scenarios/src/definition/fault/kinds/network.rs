@@ -8,16 +8,16 @@ use fencepost_sim::fault::{FaultKind, Shape};
 use super::{End, FaultKindInfo, Needs, PLACEHOLDER, word};
 use crate::definition::fault::keys::{count, duration};
 
-pub const TO: Key = key(
+pub(crate) const TO: Key = key(
     "to",
     Value::Target,
     Refused,
     "the other end of the connection: a node, a role, or a subset of a role",
     "\"ledger\"",
 );
-pub const BIDIRECTIONAL: Key =
+pub(crate) const BIDIRECTIONAL: Key =
     word("bidirectional", Value::Flag, "true", "whether to cut both directions", "false");
-pub const SHAPE: Key =
+pub(crate) const SHAPE: Key =
     word("shape", Value::Name(Names::Shapes), "\"halves\"", "the partition topology", "\"ring\"");
 const EVERY: Key = number(
     duration("every", MS),

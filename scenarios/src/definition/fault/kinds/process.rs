@@ -6,7 +6,7 @@ use fencepost_sim::fault::{FaultKind, PauseCause};
 use super::{End, FaultKindInfo, Needs, word};
 
 /// `cause` of a pause.
-pub const CAUSE: Key = word(
+pub(crate) const CAUSE: Key = word(
     "cause",
     Value::Name(Names::Causes),
     "\"gc\"",

@@ -107,7 +107,7 @@ impl Subject {
             let names = ["redis-1", "shard-1", "shard-2", "redis-2", "shard-replica-1", "shard-replica-2"];
             return names.map(String::from).into();
         }
-        let stem = self.model().family.aims.nodes[0].name;
+        let stem = self.model().family.fault_targets.nodes[0].name;
         let name = |node: usize| match node.checked_sub(kind.servers()) {
             Some(sentinel) => format!("sentinel-{}", sentinel + 1),
             None if kind.servers() == 1 => stem.to_owned(),

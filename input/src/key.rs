@@ -58,7 +58,7 @@ impl Key {
     pub fn default_text(&self) -> Option<&'static str> {
         match self.absent {
             Absent::Default(text) => Some(text),
-            Absent::Refused | Absent::Means(_) => None,
+            Absent::Required | Absent::Means(_) => None,
         }
     }
 }
@@ -67,8 +67,7 @@ impl Key {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Absent {
     /// The key is required.
-    #[doc(alias = "Required")]
-    Refused,
+    Required,
     /// The key defaults to this TOML value.
     Default(&'static str),
     /// The key is optional, and this text describes the effect of omitting it.
@@ -99,8 +98,7 @@ pub enum Value {
     /// A role or a node.
     Target,
     /// A trigger: a time, an event or a point.
-    #[doc(alias = "Trigger")]
-    Moment,
+    Trigger,
     /// A count to compare with.
     Comparison,
     /// A possibly empty list of parties.

@@ -17,14 +17,13 @@ pub const FILE_BYTES_MAX: u64 = 1 << 20;
 #[derive(Debug, Error)]
 pub enum LoadError {
     /// No built-in scenario has this name.
-    #[error("there is no scenario `{name}`{}\n{ways_on}", after_colon(.nearest))]
+    #[error("there is no scenario `{name}`{}\n{hint}", after_colon(.nearest))]
     Unknown {
         name: String,
         /// A "did you mean" suggestion.
         nearest: Option<String>,
         /// A hint on how to find a scenario.
-        #[doc(alias = "hint")]
-        ways_on: String,
+        hint: String,
     },
     /// There is no such file.
     #[error("{path}: there is no such file")]

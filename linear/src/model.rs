@@ -41,8 +41,7 @@ pub trait Model: Sync {
     type Action: Clone + Eq + Hash + Debug + Send + Sync;
 
     /// Returns the initial state.
-    #[doc(alias = "init")]
-    fn start(&self) -> Self::State;
+    fn init(&self) -> Self::State;
 
     /// Converts an operation to an action. Returns `None` if the operation does not constrain the object.
     ///
@@ -64,8 +63,7 @@ pub trait Model: Sync {
     ///
     /// Each partition is checked separately, from the initial state. This is sound only if operations with
     /// different keys are independent.
-    #[doc(alias = "partition_key")]
-    fn part(&self, operation: &Operation) -> Value {
+    fn partition_key(&self, operation: &Operation) -> Value {
         operation.key.clone()
     }
 
@@ -79,8 +77,7 @@ pub trait Model: Sync {
     }
 
     /// Describes a state for use in a counterexample.
-    #[doc(alias = "describe_state")]
-    fn tell(&self, state: &Self::State) -> String {
+    fn describe_state(&self, state: &Self::State) -> String {
         format!("{state:?}")
     }
 }

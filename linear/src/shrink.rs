@@ -23,10 +23,10 @@ pub struct Witness {
 pub fn shrink<M: Model>(model: &M, operations: &[Operation], last: usize, budget: Budget) -> Witness {
     let deadline = Instant::now() + budget.time;
     let (part, end) =
-        (model.part(&operations[last]), operations[last].outcome.as_ref().map(|outcome| outcome.at));
-    let partition = operations
-        .iter()
-        .filter(|operation| model.part(operation) == part && end.is_none_or(|end| operation.invoked < end));
+        (model.partition_key(&operations[last]), operations[last].outcome.as_ref().map(|outcome| outcome.at));
+    let partition = operations.iter().filter(|operation| {
+        model.partition_key(operation) == part && end.is_none_or(|end| operation.invoked < end)
+    });
     // An operation still in flight at `end` may already have taken effect. Dropping it could create a
     // violation, so it becomes indeterminate instead.
     let mut remaining: Vec<Operation> = partition.map(|operation| truncate(operation, end)).collect();

@@ -18,7 +18,7 @@ pub(crate) mod server;
 mod sessions;
 mod storage;
 
-use crate::base::aims::{Named, Role};
+use crate::base::fault_targets::{Named, Role};
 
 pub(crate) use disk_wait::DiskWait;
 pub use flaw::Flaw;
@@ -30,7 +30,7 @@ pub use member::{LeaderStatus, Member};
 
 /// The fault-target role of the Raft leader.
 pub const LEADER: Role =
-    Role { name: "leader", plural: "leaders", meaning: "a lock server that believes it is the leader" };
+    Role { name: "leader", plural: "leaders", description: "a lock server that believes it is the leader" };
 
 /// The event that triggers faults aimed at a newly elected leader.
 pub(crate) const ELECTED: Named = ("elected", "a lock server is elected leader");

@@ -12,7 +12,7 @@ use std::fmt::Debug;
 
 use fencepost_checker::history::{Debit, FenceMode, FencePromise, Value};
 
-use crate::base::aims::FaultTargets;
+use crate::base::fault_targets::FaultTargets;
 use crate::client::journal::Journal;
 use crate::client::ledger::LedgerQuery;
 use crate::resources::downstream;
@@ -30,8 +30,7 @@ pub struct WorkloadInfo {
     /// A one-line description.
     pub summary: &'static str,
     /// The anomaly that a double holder causes.
-    #[doc(alias = "anomaly")]
-    pub harm: Harm,
+    pub anomaly: Harm,
     /// The scheduling of jobs.
     pub pace: Pace,
     /// Whether all workers share one set of jobs.
@@ -58,8 +57,7 @@ pub struct Words {
     /// The workers' task, as a singular and a plural verb phrase.
     pub task: [&'static str; 2],
     /// Sentences that describe the steps of a job and the effect of an overlap.
-    #[doc(alias = "procedure")]
-    pub way: &'static str,
+    pub procedure: &'static str,
 }
 
 /// The data anomaly that a double holder causes.
@@ -75,14 +73,11 @@ pub enum Harm {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pace {
     /// The worker runs its jobs in sequence, waits for the lock and retries failures.
-    #[doc(alias = "Sequential")]
-    OneAfterTheOther,
+    Sequential,
     /// The worker tries the lock once per tick of its wall clock, and skips the job on failure.
-    #[doc(alias = "Scheduled")]
-    AtEachTick,
+    Scheduled,
     /// The worker takes jobs from a shared queue, tries each job's own lock once, and moves on if that fails.
-    #[doc(alias = "Batch")]
-    FromAList,
+    Batch,
 }
 
 /// The workload-specific steps of a job.
@@ -106,7 +101,7 @@ impl WorkloadInfo {
 
     /// Returns the number of locks needed for `jobs` jobs.
     pub(crate) fn locks(&self, jobs: u32) -> u32 {
-        if self.pace == Pace::FromAList { jobs } else { 1 }
+        if self.pace == Pace::Batch { jobs } else { 1 }
     }
 
     /// Returns the applicable fence modes, in display order.
@@ -116,15 +111,13 @@ impl WorkloadInfo {
     }
 
     /// Returns `true` if `fence` applies to this workload.
-    #[doc(alias = "supports")]
-    pub fn can_have(&self, fence: FenceMode) -> bool {
+    pub fn supports(&self, fence: FenceMode) -> bool {
         (self.supports)(fence.promise())
     }
 
     /// Returns the fault targets of the services that the workload calls, excluding the ledger.
-    #[doc(alias = "fault_targets")]
-    pub fn aims(&self) -> &'static FaultTargets {
-        if self.calls_downstream { &downstream::AIMS } else { &FaultTargets::NOTHING }
+    pub fn fault_targets(&self) -> &'static FaultTargets {
+        if self.calls_downstream { &downstream::FAULT_TARGETS } else { &FaultTargets::NOTHING }
     }
 }
 

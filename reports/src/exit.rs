@@ -15,8 +15,7 @@ pub enum Exit {
     /// 5: the result is inconclusive.
     Inconclusive = 5,
     /// 70: an internal error, such as nondeterminism, an unexplained finding or a contradictory simulated history.
-    #[doc(alias = "InternalError")]
-    OurFault = 70,
+    InternalError = 70,
     /// 130: the user interrupted the run.
     Interrupted = 130,
 }
@@ -24,7 +23,7 @@ pub enum Exit {
 impl Exit {
     const BY_PRECEDENCE: [Exit; 7] = [
         Exit::Interrupted,
-        Exit::OurFault,
+        Exit::InternalError,
         Exit::BadInput,
         Exit::Safety,
         Exit::Liveness,
@@ -54,7 +53,7 @@ mod tests {
 
     #[test]
     fn the_more_severe_code_wins() {
-        let all = [Interrupted, OurFault, BadInput, Safety, Liveness, Inconclusive, AsExpected];
+        let all = [Interrupted, InternalError, BadInput, Safety, Liveness, Inconclusive, AsExpected];
         for (index, worse) in all.iter().enumerate() {
             for better in &all[index..] {
                 assert_eq!(worse.and(*better), *worse);

@@ -223,16 +223,16 @@ impl Hunt {
             Some(index) => self.placements()[index as usize].clone(),
             None => Swarm::new(self, number).generate(&self.scripted),
         };
-        for Fault { what, lasts_ns, .. } in &mut trial.faults {
+        for Fault { kind, duration_ns, .. } in &mut trial.faults {
             let is_flaky = matches!(
-                what,
+                kind,
                 FaultKind::SlowLink { .. } | FaultKind::LosePackets { .. } | FaultKind::ReorderPackets { .. }
             );
             let limits = [
-                self.partition_max_ns.filter(|_| kinds::is_in_network(what)),
+                self.partition_max_ns.filter(|_| kinds::is_in_network(kind)),
                 self.flaky_max_ns.filter(|_| is_flaky),
             ];
-            *lasts_ns = lasts_ns.map(|ns| limits.into_iter().flatten().fold(ns, i64::min));
+            *duration_ns = duration_ns.map(|ns| limits.into_iter().flatten().fold(ns, i64::min));
         }
         trial
     }

@@ -21,7 +21,7 @@ use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::consensus::LEADER;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_scenarios::definition::fault::kinds::{self, Needs};
-use fencepost_scenarios::definition::fault::strike::can_strike;
+use fencepost_scenarios::definition::fault::strike::can_fire;
 use fencepost_scenarios::definition::lock_names;
 use fencepost_scenarios::definition::scenario::{Row, Scenario, applies};
 use fencepost_scenarios::definition::selection::Selection;
@@ -128,8 +128,8 @@ pub fn parts(names: &[String], seeds: u64) -> Result<Vec<Part>, NoSuchLock> {
 
 /// Returns `true` if the scenario breaks a disk, and the lock's servers have none, as in a managed service.
 fn lacks_disk(scenario: &Scenario, lock: &'static LockInfo) -> bool {
-    let mut of_disks = scenario.faults.iter().filter(|fault| kinds::of(&fault.what).needs == Needs::ADisk);
-    of_disks.any(|fault| can_strike(fault, plan::unfenced(lock)).is_err())
+    let mut of_disks = scenario.faults.iter().filter(|fault| kinds::of(&fault.kind).needs == Needs::ADisk);
+    of_disks.any(|fault| can_fire(fault, plan::unfenced(lock)).is_err())
 }
 
 /// Returns the default locks, in row order.
@@ -162,7 +162,7 @@ fn representative(
     typical: &[&'static LockInfo],
     faults: Option<&Family>,
 ) -> Option<&'static LockInfo> {
-    let is_elsewhere = |lock: &LockInfo| lock.data == DataPlacement::Elsewhere;
+    let is_elsewhere = |lock: &LockInfo| lock.data == DataPlacement::Separate;
     let of_family = || typical.iter().copied().filter(|other| other.family == lock.family);
     let itself = of_family().find(|other| *other == lock);
     let same_placement = || of_family().find(|other| is_elsewhere(other) == is_elsewhere(lock));
@@ -181,7 +181,7 @@ fn representative(
     };
     // Any other family without a typical lock gets the faults of a consensus cluster, a primary with replicas or
     // a single server.
-    let has_role = |name| lock.family.aims.roles.iter().any(|role| role.name == name);
+    let has_role = |name| lock.family.fault_targets.roles.iter().any(|role| role.name == name);
     let same_shape = || match (has_role(LEADER.name), has_role(REPLICA)) {
         (true, _) => catalogue::lock("etcd"),
         (_, true) => catalogue::lock("redis-sentinel"),

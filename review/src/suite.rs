@@ -89,8 +89,7 @@ pub struct Outcome {
     /// The verdict, or the error that prevented one.
     pub verdict: Result<Verdict, Trouble>,
     /// The elapsed wall time.
-    #[doc(alias = "elapsed")]
-    pub took: Duration,
+    pub elapsed: Duration,
 }
 
 /// The reason why a scenario has no verdict.
@@ -187,7 +186,7 @@ impl Outcome {
         match &self.verdict {
             Err(Trouble::Interrupted) => Status::Unfinished,
             Err(_) => Status::Error,
-            Ok(Verdict { exit: Exit::OurFault, .. }) => Status::Error,
+            Ok(Verdict { exit: Exit::InternalError, .. }) => Status::Error,
             Ok(verdict) if verdict.why_not_judged().is_some() && !verdict.has_missed_limit() => {
                 Status::NotJudged
             }
@@ -217,7 +216,7 @@ impl Outcome {
     /// Returns the messages of load, run and internal errors.
     pub(crate) fn errors(&self) -> Vec<String> {
         match &self.verdict {
-            Ok(verdict) => verdict.own_faults().into_iter().map(|fault| fault.message).collect(),
+            Ok(verdict) => verdict.internal_errors().into_iter().map(|fault| fault.message).collect(),
             Err(error) => vec![error.to_string()],
         }
     }
@@ -225,8 +224,7 @@ impl Outcome {
 
 impl Verdict {
     /// Returns the internal errors: nondeterminism and unexplained findings.
-    #[doc(alias = "internal_errors")]
-    pub fn own_faults(&self) -> Vec<OwnFault> {
+    pub fn internal_errors(&self) -> Vec<OwnFault> {
         let message = format!(
             "the first {REPEATED_SEEDS} seeds produce different histories with a different thread \
                 count: this is an internal error, please report it"
@@ -346,7 +344,7 @@ pub fn run(
     let of_repetition = match deterministic {
         None => Exit::Interrupted,
         Some(true) => Exit::AsExpected,
-        Some(false) => Exit::OurFault,
+        Some(false) => Exit::InternalError,
     };
     let exit = judge::exit(&results, &failures).and(of_repetition);
     let deterministic = deterministic.unwrap_or(true);

@@ -383,7 +383,7 @@ impl Investigator {
     ) -> Observation {
         let (case, counts) =
             (Case::simulated(Baseline::new(scenario, config, result), output), &result.analysis.counts);
-        let has_fired = !output.struck.contains(&false);
+        let has_fired = !output.faults_fired.contains(&false);
         Observation {
             sightings: if has_fired {
                 Sighting::all(self.stage.incident.symptom, &case, config, self.stage.design.sets("work"))

@@ -93,7 +93,7 @@ impl Design {
     /// Returns the system that holds the data, if the team has named it or the lock implies it.
     pub fn storage(&self) -> Option<Storage> {
         let lock = self.row.lock;
-        let is_on_lock_servers = lock.data != DataPlacement::Elsewhere || self.sets_data("shared");
+        let is_on_lock_servers = lock.data != DataPlacement::Separate || self.sets_data("shared");
         self.storage.or(server_of(lock).filter(|_| is_on_lock_servers))
     }
 
@@ -102,7 +102,7 @@ impl Design {
         let lock = self.row.lock;
         !self.is_separate
             && !self.sets_data("separate")
-            && lock.data == DataPlacement::Elsewhere
+            && lock.data == DataPlacement::Separate
             && self.storage().is_some_and(|storage| Some(storage) == server_of(lock))
     }
 
@@ -118,7 +118,7 @@ impl Design {
 
     /// Returns `true` if the lock's servers hold the data, or may do so.
     pub fn holds_data(&self) -> bool {
-        self.may_share_servers() || self.row.lock.data != DataPlacement::Elsewhere
+        self.may_share_servers() || self.row.lock.data != DataPlacement::Separate
     }
 
     /// Returns the longest acceptable outage in nanoseconds, or `None` if the team accepts any.
@@ -210,7 +210,7 @@ impl Design {
 
     /// Returns `false` if the clients take no lock, so that overlaps are intended.
     pub fn has_lock(&self) -> bool {
-        !self.row.lock.family.aims.nodes.is_empty()
+        !self.row.lock.family.fault_targets.nodes.is_empty()
     }
 
     /// Returns the application's mistake, if it makes one.
@@ -226,7 +226,7 @@ impl Design {
     /// Returns `true` if the client checks whether a write was applied before it computes that again.
     pub fn rereads_before_retry(&self) -> bool {
         self.scenario.run_config(self.row, 0).retry_writes == RetryPolicy::Recompute
-            && self.row.workload.pace != Pace::AtEachTick
+            && self.row.workload.pace != Pace::Scheduled
     }
 
     /// Returns `true` if the runs do not depend on one of the servers' settings, given the others.
@@ -253,7 +253,7 @@ pub fn server_of(lock: &LockInfo) -> Option<Storage> {
 /// Returns a lock of the same kind that protects data in another system.
 pub(crate) fn with_external_data(lock: &LockInfo) -> Option<&'static LockInfo> {
     catalogue::built_in_locks()
-        .filter(|other| other.family == lock.family && other.data == DataPlacement::Elsewhere)
+        .filter(|other| other.family == lock.family && other.data == DataPlacement::Separate)
         .find(|other| other.profile().lifetime == lock.profile().lifetime)
 }
 

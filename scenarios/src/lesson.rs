@@ -49,31 +49,25 @@ pub struct Lesson {
     /// The `--set` arguments that apply to every run.
     pub set: &'static [&'static str],
     /// A substring of [`Step::text`] that identifies the key event. Empty if nothing goes wrong.
-    #[doc(alias = "key_event")]
-    pub moment: &'static str,
+    pub key_event: &'static str,
     /// The question to ask before showing the run.
     pub(crate) question: &'static str,
     /// The possible answers.
     pub(crate) choices: [&'static str; 3],
     /// The index of the correct choice.
-    #[doc(alias = "correct")]
-    pub(crate) right: usize,
+    pub(crate) correct: usize,
     /// The explanation of the correct choice.
-    #[doc(alias = "explanation")]
-    pub because: &'static str,
+    pub explanation: &'static str,
     /// The change applied to the second run.
     pub change: Change,
     /// A description of that change.
     pub changed: &'static str,
     /// The variants offered on the HTML page. One of them equals or approximates the first run.
-    #[doc(alias = "variants")]
-    pub(crate) knob: &'static [Change],
+    pub(crate) variants: &'static [Change],
     /// The index in `knob` of the initially selected variant.
-    #[doc(alias = "initial_variant")]
-    pub(crate) begins: usize,
+    pub(crate) initial_variant: usize,
     /// The `--set` arguments suggested as an exercise.
-    #[doc(alias = "exercise")]
-    pub own: &'static str,
+    pub exercise: &'static str,
     /// The conclusion.
     pub(crate) takeaway: &'static str,
 }
@@ -116,8 +110,7 @@ pub struct Take {
     /// The checker's results.
     pub analysis: Analysis,
     /// The key event and its consequence.
-    #[doc(alias = "key_events")]
-    pub moments: Vec<Step>,
+    pub key_events: Vec<Step>,
     /// The 1-based number of the finding that `moments` describes, or `None` for the default one.
     pub finding: Option<usize>,
     output: RunOutput,
@@ -205,7 +198,7 @@ pub fn find(name: &str) -> Option<(usize, &'static Lesson)> {
 impl Lesson {
     /// Returns the letter of the correct choice.
     pub fn letter(&self) -> char {
-        ('a'..='c').nth(self.right).expect("the correct choice is one of the three")
+        ('a'..='c').nth(self.correct).expect("the correct choice is one of the three")
     }
 
     /// Runs the lesson with the overrides in `set`, first without and then with its change.
@@ -222,10 +215,9 @@ impl Lesson {
     ///
     /// # Errors
     /// Fails if a variant is invalid or makes the run impossible. No lesson in [`COURSE`] does.
-    #[doc(alias = "run_variants")]
-    pub fn turned(&self) -> Result<Vec<Take>, Box<dyn std::error::Error + Send + Sync>> {
+    pub fn run_variants(&self) -> Result<Vec<Take>, Box<dyn std::error::Error + Send + Sync>> {
         let window = self.take(&[], None, None)?.window();
-        self.knob.iter().map(|change| self.take(&[], Some(*change), Some(window))).collect()
+        self.variants.iter().map(|change| self.take(&[], Some(*change), Some(window))).collect()
     }
 
     /// Runs the lesson's seed with its own overrides, then those in `set`, then `change`.
@@ -268,12 +260,12 @@ impl Lesson {
             let scene = Scene::of(&output.header, &output.entries, &analysis, finding, step_times);
             (scene.from_ns, scene.to_ns)
         });
-        let moments = self.moments(&story, &output.entries);
+        let key_events = self.moments(&story, &output.entries);
         Ok(Take {
             scenario,
             row,
             analysis,
-            moments,
+            key_events,
             finding: finding_number,
             output,
             story,
@@ -290,7 +282,7 @@ impl Lesson {
         let story =
             |number| Story::build(Case::recorded(workload, header, entries, analysis), Some(cluster), number);
         let worst = story(None);
-        if self.moment.is_empty() || self.has_key_event(&worst) {
+        if self.key_event.is_empty() || self.has_key_event(&worst) {
             return (worst, None);
         }
         let others = (1..=analysis.findings.len()).map(|number| (story(Some(number)), Some(number)));
@@ -298,14 +290,14 @@ impl Lesson {
     }
 
     fn has_key_event(&self, story: &Story) -> bool {
-        story.steps().iter().any(|step| step.text.contains(self.moment))
+        story.steps().iter().any(|step| step.text.contains(self.key_event))
     }
 
     /// Returns the key event, the steps that the answer refers to, and the last step that causes or prevents an
     /// anomaly.
     fn moments(&self, story: &Story, entries: &[Entry]) -> Vec<Step> {
-        let is_match = |step: &&Step| !self.moment.is_empty() && step.text.contains(self.moment);
-        let is_end = |step: &&Step| matches!(step.emphasis, Emphasis::Harm | Emphasis::Averted);
+        let is_match = |step: &&Step| !self.key_event.is_empty() && step.text.contains(self.key_event);
+        let is_end = |step: &&Step| matches!(step.emphasis, Emphasis::Anomaly | Emphasis::Prevented);
         let (first, last) = (story.steps().iter().find(is_match), story.steps().iter().rfind(is_end));
         let cues = self.quiz().map_or(&[][..], |quiz| quiz.shown);
         let cited =

@@ -83,8 +83,7 @@ pub struct Subject {
     /// The 1-based position in [`Analysis::findings`].
     pub number: usize,
     /// The total number of findings in the run.
-    #[doc(alias = "total")]
-    pub of: u64,
+    pub total: u64,
     /// The kind of anomaly.
     pub kind: FindingKind,
 }
@@ -203,7 +202,7 @@ impl Story {
         let fixes = remedy.map(|remedy| remedy.fixes).unwrap_or_default();
         let subject = focus.finding.map(|finding| Subject {
             number: focus.number,
-            of: analysis.findings_total.max(analysis.findings.len() as u64),
+            total: analysis.findings_total.max(analysis.findings.len() as u64),
             kind: finding.kind,
         });
         let steps = focus.steps(plot, &narrator);

@@ -14,18 +14,18 @@ use serde::{Deserialize, Serialize};
 pub struct Fault<N = i64> {
     /// The kind of fault and its parameters.
     #[serde(with = "crate::action")]
-    #[doc(alias = "kind")]
-    pub what: FaultKind<N>,
+    #[serde(rename = "what")]
+    pub kind: FaultKind<N>,
     /// The affected nodes, by name or by their role when the fault begins.
     pub target: Target,
     /// The trigger that starts the fault.
-    #[doc(alias = "trigger")]
-    pub when: Trigger<N>,
+    #[serde(rename = "when")]
+    pub trigger: Trigger<N>,
     /// Duration in nanoseconds, or `None` for a permanent fault. When it elapses, a killed node restarts and
     /// a clock step is reverted. For a held message it is the extra delay.
     #[serde(default = "Option::default", skip_serializing_if = "Option::is_none")]
-    #[doc(alias = "duration_ns")]
-    pub lasts_ns: Option<N>,
+    #[serde(rename = "lasts_ns")]
+    pub duration_ns: Option<N>,
 }
 
 /// A kind of fault, with its parameters.
@@ -252,10 +252,10 @@ pub enum Trigger<N = i64> {
 }
 
 impl<N> Fault<N> {
-    /// Maps every numeric parameter through `number`, in a fixed order: `what`, `when`, `lasts_ns`.
+    /// Maps every numeric parameter through `number`, in a fixed order: `kind`, `trigger`, `lasts_ns`.
     pub fn map<M>(&self, mut number: impl FnMut(&N) -> M) -> Fault<M> {
-        let what = self.what.map(&mut number);
-        let when = match &self.when {
+        let kind = self.kind.map(&mut number);
+        let trigger = match &self.trigger {
             Trigger::Time { ns } => Trigger::Time { ns: number(ns) },
             Trigger::Point { name, passing } => {
                 Trigger::Point { name: name.clone(), passing: number(passing) }
@@ -266,7 +266,12 @@ impl<N> Fault<N> {
                 after_ns: number(after_ns),
             },
         };
-        Fault { what, target: self.target.clone(), when, lasts_ns: self.lasts_ns.as_ref().map(number) }
+        Fault {
+            kind,
+            target: self.target.clone(),
+            trigger,
+            duration_ns: self.duration_ns.as_ref().map(number),
+        }
     }
 }
 

@@ -102,7 +102,7 @@ impl Nemesis {
     /// Appends faults to the schedule. They must be [bound](Nemesis::bind) before the world runs.
     pub(crate) fn load(&mut self, faults: &[Fault]) {
         for fault in faults {
-            if let Trigger::Point { name, .. } = &fault.when {
+            if let Trigger::Point { name, .. } = &fault.trigger {
                 self.points |= 1 << (name.len() % 64);
             }
         }
@@ -136,8 +136,8 @@ impl Nemesis {
         };
         for (index, state) in self.faults.iter_mut().enumerate().skip(self.bound) {
             state.named = named(&state.fault.target);
-            state.other_named = state.fault.what.other().and_then(named);
-            if let Trigger::Time { ns } = state.fault.when {
+            state.other_named = state.fault.kind.other().and_then(named);
+            if let Trigger::Time { ns } = state.fault.trigger {
                 state.phase = Phase::Triggered;
                 agenda.at(non_negative(ns), Event::Begin(index as u32));
             }
@@ -166,7 +166,7 @@ impl Nemesis {
             Target::Node(_) => false,
         };
         for (index, state) in self.faults.iter_mut().enumerate() {
-            let waits = is_role(&state.fault.target) || state.fault.what.other().is_some_and(is_role);
+            let waits = is_role(&state.fault.target) || state.fault.kind.other().is_some_and(is_role);
             if state.phase == Phase::AwaitingRole && waits {
                 state.phase = Phase::Triggered;
                 agenda.at(agenda.now_ns(), Event::Begin(index as u32));
@@ -203,7 +203,7 @@ impl Nemesis {
         let count = self.count(event);
         for index in 0..self.faults.len() {
             let (roles, state) = (&self.roles, &mut self.faults[index]);
-            let Trigger::Event { name, occurrence, after_ns } = &state.fault.when else { continue };
+            let Trigger::Event { name, occurrence, after_ns } = &state.fault.trigger else { continue };
             if name != event || *occurrence != count || state.phase == Phase::Cancelled {
                 continue;
             }
@@ -216,8 +216,8 @@ impl Nemesis {
             state.phase = Phase::Triggered;
             state.trigger = pinned(&state.fault.target, None);
             let taken = receiver.and(state.trigger.or(state.named));
-            state.other_trigger = state.fault.what.other().and_then(|other| pinned(other, taken));
-            if matches!(state.fault.what.to_action(), Action::HoldMessage { .. })
+            state.other_trigger = state.fault.kind.other().and_then(|other| pinned(other, taken));
+            if matches!(state.fault.kind.to_action(), Action::HoldMessage { .. })
                 && receiver.is_some()
                 && *after_ns == 0
             {
@@ -248,7 +248,7 @@ impl Nemesis {
     pub(crate) fn pass_point(&mut self, agenda: &Agenda, node: NodeId, point: &str) -> bool {
         let mut begins = false;
         for (index, state) in self.faults.iter_mut().enumerate() {
-            let Trigger::Point { name, passing } = &state.fault.when else { continue };
+            let Trigger::Point { name, passing } = &state.fault.trigger else { continue };
             let is_targeted = || match &state.fault.target {
                 Target::Node(_) => state.named == Some(node),
                 Target::Role(role) | Target::Some { role, .. } => self.roles.has_role(node, role),
@@ -281,7 +281,7 @@ impl Nemesis {
         let victims = self.victims(index);
         let others = self.others(index);
         let state = &mut self.faults[index as usize];
-        let action = state.fault.what.to_action();
+        let action = state.fault.kind.to_action();
         let needs_other = matches!(action, Action::Cut { .. });
         if victims.is_empty() || (needs_other && others.is_empty()) {
             state.phase = Phase::AwaitingRole;
@@ -294,7 +294,7 @@ impl Nemesis {
             return None;
         }
         state.phase = Phase::Active;
-        Some(Injection { action, lasts_ns: state.fault.lasts_ns, victims, others })
+        Some(Injection { action, lasts_ns: state.fault.duration_ns, victims, others })
     }
 
     /// Resolves a fault's target against the current roles.
@@ -303,7 +303,7 @@ impl Nemesis {
         match &state.fault.target {
             Target::Node(_) => state.named.into_iter().collect(),
             // A partition needs the whole group.
-            Target::Role(role) if matches!(state.fault.what, FaultKind::Partition { .. }) => {
+            Target::Role(role) if matches!(state.fault.kind, FaultKind::Partition { .. }) => {
                 self.roles.members(role)
             }
             Target::Role(role) => {
@@ -321,7 +321,7 @@ impl Nemesis {
 
     fn others(&self, index: u32) -> Vec<NodeId> {
         let state = &self.faults[index as usize];
-        match state.fault.what.other() {
+        match state.fault.kind.other() {
             Some(Target::Node(_)) => state.other_named.into_iter().collect(),
             Some(Target::Some { role, share }) => {
                 let mut members = self.roles.members(role);
@@ -378,7 +378,7 @@ impl Nemesis {
         self.pending_holds -= 1;
         let state = &mut self.faults[index];
         (state.phase, state.fired, state.operation) = (Phase::Finished, true, operation);
-        Some(Held { fault: index as u32, lasts_ns: state.fault.lasts_ns.map(non_negative) })
+        Some(Held { fault: index as u32, lasts_ns: state.fault.duration_ns.map(non_negative) })
     }
 
     /// Returns the operation ID of the message that the fault held, if it had one.

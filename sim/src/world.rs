@@ -15,7 +15,7 @@ use crate::fault::Fault;
 use crate::hosts::Gain;
 use crate::ids::{HostId, NodeId};
 use crate::nemesis::FaultEvent;
-use crate::net::{Buffers, Latency};
+use crate::net::Latency;
 use crate::node::Node;
 use crate::probe::Probe;
 use crate::trace::Trace;

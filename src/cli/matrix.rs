@@ -70,7 +70,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         let Some(error) = &evidence.counterexample.error else { continue };
         let (file, cause) = (&evidence.file, &evidence.cause);
         screen.error(&format!("internal error in {file}, which --save writes: {cause}: {error}"));
-        exit = exit.and(Exit::OurFault);
+        exit = exit.and(Exit::InternalError);
     }
     Ok(exit.code())
 }

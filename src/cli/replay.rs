@@ -17,7 +17,7 @@ use fencepost_models::workload::WorkloadInfo;
 use fencepost_reports::exit::Exit;
 use fencepost_reports::numbers::wrapped;
 use fencepost_reports::render::terminal;
-use fencepost_scenarios::definition::fault::strike::can_strike;
+use fencepost_scenarios::definition::fault::strike::can_fire;
 use fencepost_scenarios::definition::fault::telling::{in_full, schedule_in_words};
 use fencepost_scenarios::definition::fence_names::label_of_fence;
 use fencepost_scenarios::definition::selection::{RowFilter, Selection};
@@ -260,7 +260,7 @@ fn simulate(
     let printed = if outputs.has_text() { narrate(&parts, arguments, screen) } else { Ok(false) };
     if let Some(error) = digest_mismatch(result.digest, first_digest, simulation.digest) {
         screen.error(&error);
-        return Ok(Exit::OurFault);
+        return Ok(Exit::InternalError);
     }
     if printed? {
         screen.print(&format!("\ndigest {} ({verified})\n", result.digest.short()))?;
@@ -427,7 +427,7 @@ fn heading(run: &SavedRun, width: usize) -> String {
     let row = catalogue::lock(lock).zip(catalogue::workload(workload)).zip(catalogue::fence(fence));
     let row = row.map(|((lock, workload), fence)| Row { lock, fence, workload });
     // A stored run can name a lock that this build lacks. All of its faults are then listed as applied.
-    let why_not = |fault: &Fault| can_strike(fault, row?).err();
+    let why_not = |fault: &Fault| can_fire(fault, row?).err();
     let applied = Vec::from_iter(faults.iter().filter(|fault| why_not(fault).is_none()).cloned());
     let mut lines = Vec::from_iter(schedule_in_words(&applied).iter().map(|words| format!("fault: {words}")));
     for fault in faults {

@@ -319,7 +319,7 @@ fn cross_check(
     } else {
         screen.note(text.trim_end());
     }
-    Ok(if comparison.different.is_empty() { Exit::AsExpected } else { Exit::OurFault })
+    Ok(if comparison.different.is_empty() { Exit::AsExpected } else { Exit::InternalError })
 }
 
 /// Runs the scenario's variants. Returns the completed results, and `false` if interrupted.
@@ -330,7 +330,7 @@ fn run_variants(
     screen: &Screen,
 ) -> anyhow::Result<(Vec<(String, Results)>, bool)> {
     let mut all = Vec::new();
-    for (settings, variant) in scenario.variations()? {
+    for (settings, variant) in scenario.variants()? {
         // A setting such as `deployment` changes the rows, and may leave none.
         let selection = match runnable(&variant, wanted) {
             Ok(selection) => selection,

@@ -124,7 +124,7 @@ fn outcome(
     let Entry { file, scenario } = entry;
     let scenario = match scenario {
         Ok(scenario) => scenario,
-        Err(error) => return Ok(Outcome { file, verdict: Err(error.into()), took: Duration::ZERO }),
+        Err(error) => return Ok(Outcome { file, verdict: Err(error.into()), elapsed: Duration::ZERO }),
     };
     let verdict = match suite::run(scenario, seeds, options, progress) {
         Ok(verdict) if verdict.exit == Exit::Interrupted => Err(Trouble::Interrupted),
@@ -132,7 +132,7 @@ fn outcome(
         Err(error @ RunError::Threads(_)) => return Err(error.into()),
         Err(error) => Err(error.into()),
     };
-    Ok(Outcome { file, verdict, took: started.elapsed() })
+    Ok(Outcome { file, verdict, elapsed: started.elapsed() })
 }
 
 /// Prints the error that prevented a verdict, if any.

@@ -79,7 +79,7 @@ impl Ran {
 fn suite(seeds: Option<u64>) -> impl Iterator<Item = suite::Verdict> {
     builtin::all().iter().map(move |builtin| {
         let verdict = suite::run(builtin.scenario().unwrap(), seeds, &Options::default(), &|| {}).unwrap();
-        assert_eq!(verdict.own_faults(), [], "{}", builtin.name);
+        assert_eq!(verdict.internal_errors(), [], "{}", builtin.name);
         for row in &verdict.results.rows {
             assert_eq!(
                 row.linearizability.first_disagreement, None,

@@ -99,7 +99,7 @@ fn the_headline_scenarios_and_the_matrix_inject_their_faults() {
     assert!(typo.to_string().contains("did you mean `test_takeover`?"), "{typo}");
     let parts = matrix::parts(&["test-lock".to_owned()], 3).unwrap();
     let cells = matrix::run(parts, 3, &Options::default(), &|| {}).unwrap().fits().remove(0).cells;
-    assert!(!cells.contains(&Cell::NotThere) && !cells.contains(&Cell::Unknown), "{cells:?}");
+    assert!(!cells.contains(&Cell::NotApplicable) && !cells.contains(&Cell::Unknown), "{cells:?}");
 }
 
 #[test]

@@ -120,7 +120,7 @@ fn a_custom_parameter_keeps_the_name_of_a_newer_one() {
         scenario.set(&format!("{name}=4s")).unwrap();
         let config = scenario.run_config(scenario.rows()[0], 0);
         assert_eq!(
-            (scenario.story().as_str(), config.faults[0].lasts_ns),
+            (scenario.description().as_str(), config.faults[0].duration_ns),
             ("4 s", Some(4_000_000_000)),
             "{name}"
         );

@@ -48,7 +48,7 @@ pub(crate) fn catalogue() -> Value {
             "family": lock.family.name,
             "summary": lock.summary,
             "fences": fences(&scenario, Row { lock, ..row }),
-            "keeps_ledger": lock.data != DataPlacement::Elsewhere,
+            "keeps_ledger": lock.data != DataPlacement::Separate,
         })
     });
     let challenges =
@@ -102,9 +102,13 @@ pub(crate) fn offers(run: &Run) -> Vec<Fault> {
         ]);
         // Each link is offered once, and only if its ends communicate.
         for &to in &nodes[..index] {
-            let what = FaultKind::Cut { to: Target::Node(to.clone()), both_ways: true };
-            let cut =
-                fault::Fault { what, target: target.clone(), when: Trigger::Time { ns: 0 }, lasts_ns: None };
+            let kind = FaultKind::Cut { to: Target::Node(to.clone()), both_ways: true };
+            let cut = fault::Fault {
+                kind,
+                target: target.clone(),
+                trigger: Trigger::Time { ns: 0 },
+                duration_ns: None,
+            };
             if fits(&cut, &scene).is_ok() {
                 offers.push(Fault::Cut { node: node(), to: to.clone(), at: 0, duration });
             }

@@ -65,7 +65,7 @@ impl Run {
         let end_ns = self.end_of_work_ns();
         // The runner excuses a late fault if a similar one was in time.
         let is_timely = |fault: &Fault| fault.at().is_none_or(|at| at as u64 * NS_PER_MS <= end_ns);
-        let faults = self.setup.faults.iter().zip(&self.result.struck);
+        let faults = self.setup.faults.iter().zip(&self.result.fired);
         faults.map(|(fault, &fired)| fired && is_timely(fault)).collect()
     }
 

@@ -116,7 +116,7 @@ impl Fault {
     /// Returns `true` if the fault is of the ledger's node, and the lock keeps the ledger in its own servers instead.
     pub fn misses_ledger(&self, lock: &LockInfo) -> bool {
         let (node, to) = self.nodes();
-        lock.data != DataPlacement::Elsewhere && [Some(node), to].contains(&Some(LEDGER))
+        lock.data != DataPlacement::Separate && [Some(node), to].contains(&Some(LEDGER))
     }
 
     /// Returns the fault as the simulator schedules it, if `scene` has its nodes and its times are within the limits.
@@ -126,7 +126,7 @@ impl Fault {
             return Err(format!("This lock has no node {name:?}. Remove the fault, or choose another lock."));
         }
         let pause = FaultKind::Pause { cause: PauseCause::Gc };
-        let (what, duration) = match *self {
+        let (kind, duration) = match *self {
             Fault::PauseBeforeWrite { duration, .. } | Fault::Pause { duration, .. } => {
                 (pause, Some(duration))
             }
@@ -137,7 +137,7 @@ impl Fault {
                 (FaultKind::Cut { to: Target::Node(to.clone()), both_ways: true }, Some(duration))
             }
         };
-        let when = match *self {
+        let trigger = match *self {
             Fault::PauseBeforeWrite { write, .. } if !WRITE.contains(&write) => {
                 return Err(format!("There is no write {write}. Choose one from 1 to {}.", WRITE.end()));
             }
@@ -146,8 +146,8 @@ impl Fault {
             }
             _ => Trigger::Time { ns: within("at", self.at().unwrap_or_default(), AT_MS)? },
         };
-        let lasts_ns = duration.map(|ms| within("duration", ms, DURATION_MS)).transpose()?;
-        Ok(scheduled::Fault { what, target: Target::Node(node.to_owned()), when, lasts_ns })
+        let duration_ns = duration.map(|ms| within("duration", ms, DURATION_MS)).transpose()?;
+        Ok(scheduled::Fault { kind, target: Target::Node(node.to_owned()), trigger, duration_ns })
     }
 }
 

@@ -69,7 +69,7 @@ pub(crate) fn of(run: &Run, story: &Story) -> Summary {
     let blame = match story.subject() {
         Some(worst) => {
             let finding = describe_finding(analysis, &analysis.findings[worst.number - 1]);
-            format!("Finding {} of {}, {finding}.", worst.number, worst.of)
+            format!("Finding {} of {}, {finding}.", worst.number, worst.total)
         }
         None => Vec::from_iter(analysis.contract.broken().into_iter().map(|guarantee| guarantee.breach()))
             .join("; "),

@@ -55,8 +55,8 @@ impl Control {
             tokens: self.has_tokens,
             check: if self.can_check { CheckDepth::BeforeWrite } else { CheckDepth::None },
             renews: self.expiry == Expiry::Renewed,
-            slip: None,
-            data: DataPlacement::Elsewhere,
+            misuse: None,
+            data: DataPlacement::Separate,
             ..*model
         }
     }

@@ -85,7 +85,7 @@ pub(crate) fn advice(plan: &Plan, control: &Control, results: &Results) -> Optio
         });
     }
     let pauses_client =
-        faults.iter().any(|fault| matches!(fault.what, FaultKind::Pause { .. }) && is_client(&fault.target));
+        faults.iter().any(|fault| matches!(fault.kind, FaultKind::Pause { .. }) && is_client(&fault.target));
     let blames_client = results.rows.iter().any(|row| row.blamed_seeds(Party::Client) > 0);
     (pauses_client && blames_client && !control.can_check).then(|| {
         "The client is blamed for writing without a check, but a check is no fix: a pause can follow \
@@ -137,7 +137,7 @@ fn emulated(plan: &Plan) -> Vec<String> {
     let loses_power = |is_of_client| {
         faults
             .iter()
-            .any(|fault| fault.what == FaultKind::PowerOff && is_client(&fault.target) == is_of_client)
+            .any(|fault| fault.kind == FaultKind::PowerOff && is_client(&fault.target) == is_of_client)
     };
     let config = plan.server_config(0);
     let truncates = subject.uses_redis()

@@ -157,14 +157,14 @@ impl Plan {
         config.node_timeout = self.duration("cluster_node_timeout");
         config.requires_full_coverage = choice("cluster_require_full_coverage") != "no";
         config.clock_steps =
-            self.scenario.faults.iter().any(|fault| matches!(fault.what, FaultKind::ClockStep { .. }));
+            self.scenario.faults.iter().any(|fault| matches!(fault.kind, FaultKind::ClockStep { .. }));
         Some(config)
     }
 }
 
 /// Returns `true` if real workers can run the workload: each does its jobs in sequence, and none is a leader.
 fn is_supported(workload: &WorkloadInfo) -> bool {
-    workload.pace == Pace::OneAfterTheOther && !workload.elects_leader()
+    workload.pace == Pace::Sequential && !workload.elects_leader()
 }
 
 /// Returns the unfenced ledger row of a lock.

@@ -87,6 +87,7 @@ fn as_shipped(scenario: &Scenario, driver: &[(&'static str, &'static str)]) -> S
 /// A live power loss is a SIGKILL, which closes the server's connections. If the server never returns, that is all
 /// there is to it, and no client waits for a timeout as it would behind a silent host.
 fn as_injected(fault: &Template) -> Template {
-    let is_kill = fault.what == FaultKind::PowerOff && fault.lasts_ns.is_none() && !is_client(&fault.target);
-    Template { what: if is_kill { FaultKind::Kill } else { fault.what.clone() }, ..fault.clone() }
+    let is_kill =
+        fault.kind == FaultKind::PowerOff && fault.duration_ns.is_none() && !is_client(&fault.target);
+    Template { kind: if is_kill { FaultKind::Kill } else { fault.kind.clone() }, ..fault.clone() }
 }

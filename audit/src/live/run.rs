@@ -118,8 +118,9 @@ pub(crate) fn record(
         let writes = tap.with_traffic(|traffic| removals::writes(traffic, offset, |at| state.time_ns(at)));
         removals::record(&mut entries, &writes);
     }
-    let struck = state.faults.iter().map(|fault| fault.has_fired).collect();
-    let output = RunOutput { workload: config.workload, header, entries, end, struck, engine_digest: 0 };
+    let faults_fired = state.faults.iter().map(|fault| fault.has_fired).collect();
+    let output =
+        RunOutput { workload: config.workload, header, entries, end, faults_fired, engine_digest: 0 };
     Ok(Some(Recording { output, lag: state.lag, errors: std::mem::take(&mut state.errors) }))
 }
 

@@ -57,7 +57,7 @@ impl<M: Model> ErasedModel for Adapter<'_, M> {
         let action = self.model.action(operation)?;
         let key = match &action {
             Some(action) if operation.outcome.is_some() || !self.model.only_reads(action) => {
-                Some(self.model.part(operation))
+                Some(self.model.partition_key(operation))
             }
             _ => None,
         };
@@ -67,7 +67,7 @@ impl<M: Model> ErasedModel for Adapter<'_, M> {
 
     fn state_machine(&self) -> Box<dyn StateMachine + '_> {
         let mut states = Interner::new();
-        states.intern(self.model.start());
+        states.intern(self.model.init());
         Box::new(Machine { model: self.model, history: &self.actions, actions: Interner::new(), states })
     }
 }
@@ -98,7 +98,7 @@ impl<M: Model> StateMachine for Machine<'_, M> {
     }
 
     fn describe_state(&self, state: u32) -> String {
-        self.model.tell(self.states.get(state))
+        self.model.describe_state(self.states.get(state))
     }
 
     fn bytes(&self) -> usize {

@@ -164,7 +164,7 @@ impl Model for Locks {
     type State = Held;
     type Action = Permit;
 
-    fn start(&self) -> Held {
+    fn init(&self) -> Held {
         Held::default()
     }
 
@@ -222,7 +222,7 @@ impl Model for Locks {
         permit.deed == LockOp::Renew
     }
 
-    fn part(&self, operation: &Operation) -> Value {
+    fn partition_key(&self, operation: &Operation) -> Value {
         match lock_of(operation).lock {
             Name::Int(0) => Value::Nil,
             Name::Int(number) => Value::Int(number),
@@ -238,7 +238,7 @@ impl Model for Locks {
         for (index, operation) in operations.iter().enumerate() {
             let Ok(Some(permit)) = self.action(operation) else { continue };
             let client = permit.owner.unwrap_or_else(|| owner_of(&lock_of(operation), operation.process));
-            let key = (self.part(operation), client);
+            let key = (self.partition_key(operation), client);
             let own = latest.iter().position(|other| other.key == key);
             match (permit.deed, own) {
                 (LockOp::Renew, own) => {
@@ -290,7 +290,7 @@ impl Model for Locks {
         units
     }
 
-    fn tell(&self, held: &Held) -> String {
+    fn describe_state(&self, held: &Held) -> String {
         let holders: Vec<String> = held
             .holders
             .iter()

@@ -42,7 +42,7 @@ impl Model for ObservedKeyValue {
     type State = Option<(usize, usize)>;
     type Action = Edit;
 
-    fn start(&self) -> Self::State {
+    fn init(&self) -> Self::State {
         self.find((0, 0), "")
     }
 
@@ -68,7 +68,7 @@ impl Model for ObservedKeyValue {
         KeyValue.units(operations)
     }
 
-    fn tell(&self, state: &Self::State) -> String {
+    fn describe_state(&self, state: &Self::State) -> String {
         state.map_or("a string that no read returned".to_owned(), |(first, length)| {
             format!("{:?}", &self.results[first][..length])
         })

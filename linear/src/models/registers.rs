@@ -26,7 +26,7 @@ impl Model for Register {
     type State = Value;
     type Action = Access;
 
-    fn start(&self) -> Value {
+    fn init(&self) -> Value {
         self.initial.clone()
     }
 
@@ -61,7 +61,7 @@ impl Model for Register {
         register_units(operations, &|operation| self.action(operation).ok().flatten())
     }
 
-    fn tell(&self, state: &Value) -> String {
+    fn describe_state(&self, state: &Value) -> String {
         state.to_string()
     }
 }
@@ -136,7 +136,7 @@ impl Model for MultiRegister {
     type State = Vec<(Value, Value)>;
     type Action = Vec<(bool, Value, Value)>;
 
-    fn start(&self) -> Self::State {
+    fn init(&self) -> Self::State {
         let mut start = self.initial.clone();
         start.sort();
         start
@@ -186,7 +186,7 @@ impl Model for MultiRegister {
         action.iter().all(|(writes, ..)| !writes)
     }
 
-    fn tell(&self, state: &Self::State) -> String {
+    fn describe_state(&self, state: &Self::State) -> String {
         Value::Map(state.clone()).to_string()
     }
 }
@@ -208,7 +208,7 @@ impl Model for KeyValue {
     type State = Arc<str>;
     type Action = Edit;
 
-    fn start(&self) -> Arc<str> {
+    fn init(&self) -> Arc<str> {
         "".into()
     }
 
@@ -269,7 +269,7 @@ impl Model for Set {
     type State = Vec<Value>;
     type Action = (bool, Vec<Value>);
 
-    fn start(&self) -> Self::State {
+    fn init(&self) -> Self::State {
         Vec::new()
     }
 

@@ -13,8 +13,8 @@ impl Model for StrictNil<Register> {
     type State = Value;
     type Action = Access;
 
-    fn start(&self) -> Value {
-        self.0.start()
+    fn init(&self) -> Value {
+        self.0.init()
     }
 
     fn action(&self, operation: &Operation) -> Result<Option<Access>, String> {
@@ -36,8 +36,8 @@ impl Model for StrictNil<Register> {
         register_units(operations, &|operation| self.action(operation).ok().flatten())
     }
 
-    fn tell(&self, state: &Value) -> String {
-        self.0.tell(state)
+    fn describe_state(&self, state: &Value) -> String {
+        self.0.describe_state(state)
     }
 }
 
@@ -45,8 +45,8 @@ impl Model for StrictNil<MultiRegister> {
     type State = <MultiRegister as Model>::State;
     type Action = <MultiRegister as Model>::Action;
 
-    fn start(&self) -> Self::State {
-        self.0.start()
+    fn init(&self) -> Self::State {
+        self.0.init()
     }
 
     fn action(&self, operation: &Operation) -> Result<Option<Self::Action>, String> {
@@ -72,7 +72,7 @@ impl Model for StrictNil<MultiRegister> {
         self.0.only_reads(action)
     }
 
-    fn tell(&self, state: &Self::State) -> String {
-        self.0.tell(state)
+    fn describe_state(&self, state: &Self::State) -> String {
+        self.0.describe_state(state)
     }
 }

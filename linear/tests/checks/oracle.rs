@@ -12,7 +12,7 @@ pub const PATIENT: Budget = Budget { time: Duration::from_secs(86_400), memory: 
 /// Returns `true` if the operations are linearizable.
 pub fn is_linearizable<M: Model>(model: &M, operations: &[Operation]) -> bool {
     let actions: Vec<_> = operations.iter().map(|operation| model.action(operation).unwrap()).collect();
-    extends(model, operations, &actions, &model.start(), &mut vec![false; operations.len()])
+    extends(model, operations, &actions, &model.init(), &mut vec![false; operations.len()])
 }
 
 fn extends<M: Model>(

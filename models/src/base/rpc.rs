@@ -37,8 +37,7 @@ impl<T> Traced<T> {
 
 impl Traced<()> {
     /// Attaches a copy of this header to `request`.
-    #[doc(alias = "with_request")]
-    pub fn before<T>(&self, request: T) -> Traced<T> {
+    pub fn with_request<T>(&self, request: T) -> Traced<T> {
         Traced { op: self.op, worker: self.worker, hold: self.hold, request }
     }
 
@@ -84,8 +83,7 @@ impl NoReply {
     }
 
     /// Returns `true` if the request was not executed and never will be.
-    #[doc(alias = "is_definite")]
-    pub(crate) fn is_certain(self) -> bool {
+    pub(crate) fn is_definite(self) -> bool {
         matches!(self, NoReply::NotSent | NoReply::Error(_))
     }
 }
@@ -156,9 +154,8 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
     }
 
     /// Marks the requests as background traffic, which does not keep the run alive.
-    #[doc(alias = "background")]
     #[must_use]
-    pub(crate) fn idly(self) -> Self {
+    pub(crate) fn background(self) -> Self {
         Rpc { is_idle: true, ..self }
     }
 
@@ -180,8 +177,7 @@ impl<Out: Message, In: Message> Rpc<Out, In> {
     }
 
     /// Disconnects and directs future requests to `server`.
-    #[doc(alias = "set_server")]
-    pub(crate) fn turn_to(&self, server: NodeId) {
+    pub(crate) fn set_server(&self, server: NodeId) {
         self.disconnect();
         self.server.set(server);
     }

@@ -38,8 +38,7 @@ pub struct Setting {
     /// Whether the value is sampled on each use instead of once per run.
     pub varies: bool,
     /// A one-line description.
-    #[doc(alias = "description")]
-    pub meaning: &'static str,
+    pub description: &'static str,
     /// Further explanation, possibly empty.
     pub detail: &'static str,
 }
@@ -60,18 +59,18 @@ impl Setting {
     pub const fn choice(
         name: &'static str,
         words: &'static [&'static str],
-        meaning: &'static str,
+        description: &'static str,
     ) -> Setting {
         let allowed = (0, words.len() as i64 - 1);
         let kind = SettingKind::Choice(words);
-        Setting { name, kind, default: (0, 0), allowed, varies: false, meaning, detail: "" }
+        Setting { name, kind, default: (0, 0), allowed, varies: false, description, detail: "" }
     }
 
     /// Creates a duration setting with a maximum of one day.
-    pub const fn duration(name: &'static str, default: Duration, meaning: &'static str) -> Setting {
+    pub const fn duration(name: &'static str, default: Duration, description: &'static str) -> Setting {
         let (default, day) = (default.as_nanos() as i64, 86_400_000_000_000);
         let (kind, default, allowed) = (SettingKind::Duration, (default, default), (0, day));
-        Setting { name, kind, default, allowed, varies: false, meaning, detail: "" }
+        Setting { name, kind, default, allowed, varies: false, description, detail: "" }
     }
 
     /// Creates an integer setting.
@@ -79,10 +78,10 @@ impl Setting {
         name: &'static str,
         default: i64,
         allowed: (i64, i64),
-        meaning: &'static str,
+        description: &'static str,
     ) -> Setting {
         let (kind, default) = (SettingKind::Count, (default, default));
-        Setting { name, kind, default, allowed, varies: false, meaning, detail: "" }
+        Setting { name, kind, default, allowed, varies: false, description, detail: "" }
     }
 
     /// Creates the fsync latency setting of a server with an SSD: 0.5 to 2 ms by default.

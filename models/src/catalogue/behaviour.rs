@@ -44,7 +44,7 @@ impl LockInfo {
     /// Returns `true` if the lock's servers watch each other, so that they can fail over.
     pub fn has_heartbeats(&self) -> bool {
         self.profile().failover_setting.is_some()
-            || self.family.aims.events.contains(&crate::consensus::ELECTED)
+            || self.family.fault_targets.events.contains(&crate::consensus::ELECTED)
     }
 
     /// Returns `true` if the library reports a suspended connection at the holder's deadline, as ZooKeeper's clients do.

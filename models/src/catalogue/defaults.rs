@@ -47,7 +47,7 @@ impl RunConfig {
             amount: 120,
             balance: 100_000,
             limit: Duration::from_secs(600),
-            turn: None,
+            reseed: None,
             faults: Vec::new(),
             settings: Settings::default(),
             make_fence: fence::fence,

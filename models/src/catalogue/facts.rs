@@ -36,7 +36,7 @@ impl ServerFaults {
         use FaultKind::{FullDisk, Kill, PowerOff, Terminate};
         // A server may exit if its disk is full.
         let can_crash =
-            config.faults.iter().any(|fault| matches!(fault.what, Terminate | Kill | PowerOff | FullDisk));
+            config.faults.iter().any(|fault| matches!(fault.kind, Terminate | Kill | PowerOff | FullDisk));
         ServerFaults { can_crash, can_be_wiped: !config.trusts_disks() || FLUSH.is_in(&config.faults) }
     }
 }
@@ -68,7 +68,7 @@ impl LockTerms {
             guard: terms.guard.filter(|_| is_with_lock),
             fresh_read: terms.fresh_read.filter(|_| is_with_lock),
             durability: terms.durability,
-            holds_data: config.data() != DataPlacement::Elsewhere,
+            holds_data: config.data() != DataPlacement::Separate,
             timeout_ends_grant: timeout_ends_grant(config),
         }
     }
@@ -88,7 +88,7 @@ pub fn facts(config: &RunConfig, faults: ServerFaults) -> Facts {
     let shares_owner =
         !is_session && !matches!(config.request_policy().owner, OwnerScope::Grant | OwnerScope::Session);
     let has_other_name = has_misnamed_lock(config) && !profile.is_row_lock;
-    let bypasses_lock = config.lock.family.aims.nodes.is_empty()
+    let bypasses_lock = config.lock.family.fault_targets.nodes.is_empty()
         || has_other_name
         || mistake.is_some_and(|mistake| mistake == Mistake::IgnoreFailedTry || mistake.commits_late());
     let is_with_lock = config.data() == DataPlacement::WithLock;
@@ -107,14 +107,14 @@ pub fn facts(config: &RunConfig, faults: ServerFaults) -> Facts {
             // The client keeps its grant for the next job, although a write may be in flight.
             || mistake == Some(Mistake::UnbalancedReentry)
             || servers.can_forget(Hazard::EvictedCounter),
-        data_can_roll_back: config.data() != DataPlacement::Elsewhere
+        data_can_roll_back: config.data() != DataPlacement::Separate
             && servers.can_forget(Hazard::EvictedData),
         shares_transaction: is_with_lock && !bypasses_lock && !shares_owner,
     }
 }
 
 fn job(config: &RunConfig) -> Job {
-    match config.workload.harm {
+    match config.workload.anomaly {
         Harm::LostDebits => Job::Update,
         Harm::DoubleDebits if config.workload.steps.query(false).is_none() => Job::BlindCharge,
         Harm::DoubleDebits if config.mistake() == Some(Mistake::NoDoneCheck) => Job::UncheckedCharge,

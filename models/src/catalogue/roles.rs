@@ -3,7 +3,7 @@
 
 use fencepost_checker::history::{Header, NodeId};
 
-use crate::base::aims::CLIENTS;
+use crate::base::fault_targets::CLIENTS;
 use crate::resources::downstream;
 use crate::systems::postgres::POOLER;
 
@@ -29,7 +29,7 @@ impl NodeRole {
         match name {
             _ if header.workers.iter().any(|worker| worker.node == node) => NodeRole::Client,
             _ if header.resources.iter().any(|resource| resource.name == name) => NodeRole::Ledger,
-            _ if name == downstream::AIMS.nodes[0].name => NodeRole::Downstream,
+            _ if name == downstream::FAULT_TARGETS.nodes[0].name => NodeRole::Downstream,
             POOLER => NodeRole::Pooler,
             _ => NodeRole::Server,
         }

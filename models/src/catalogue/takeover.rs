@@ -78,7 +78,7 @@ pub fn is_built_in(family: &Family) -> bool {
 
 /// Compares everything but the entry points, which have an address in each crate that names them.
 pub(super) fn is_alike(a: &Family, b: &Family) -> bool {
-    (a.name, a.aims, a.settings) == (b.name, b.aims, b.settings)
+    (a.name, a.fault_targets, a.settings) == (b.name, b.fault_targets, b.settings)
 }
 
 /// Returns `true` for a built-in family whose names were free in a release that had custom locks.

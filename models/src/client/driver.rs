@@ -93,7 +93,7 @@ impl Driver {
             let outcome = attempt().await;
             let silence = outcome.as_ref().err().copied().filter(|failure| failure.is_silence());
             self.failures.set(silence.map_or(0, |_| self.failures.get().saturating_add(1)));
-            indeterminate.set(silence.filter(|failure| !failure.is_certain()).or(indeterminate.get()));
+            indeterminate.set(silence.filter(|failure| !failure.is_definite()).or(indeterminate.get()));
             outcome
         };
         let mut resent = 0;
@@ -129,7 +129,7 @@ impl Driver {
         let (count, backoff) = match self.policy.resends {
             _ if matches!(no_reply, NoReply::Error(error) if !(self.is_transient)(error)) => return None,
             Resends::Never | Resends::Application => return None,
-            Resends::Renewals(..) if self.traffic != Traffic::Renewals && !no_reply.is_certain() => {
+            Resends::Renewals(..) if self.traffic != Traffic::Renewals && !no_reply.is_definite() => {
                 return None;
             }
             Resends::All(count, backoff) | Resends::Renewals(count, backoff) => (count, backoff),

@@ -41,17 +41,17 @@ impl<Out: Message + Clone, In: ServerResponse> Endpoints<Out, In> {
 
     /// Marks the requests as background traffic, which does not keep the run alive.
     pub(crate) fn idly(self) -> Self {
-        Endpoints { rpc: self.rpc.idly(), stream: self.stream.idly(), ..self }
+        Endpoints { rpc: self.rpc.background(), stream: self.stream.background(), ..self }
     }
 
     /// Sends a request to the current server and waits for the response.
     pub(crate) async fn call(&self, header: &Traced<()>, request: Out) -> Result<Replied<In>, NoReply> {
-        self.handle_response(self.rpc.call(header.before(request)).await)
+        self.handle_response(self.rpc.call(header.with_request(request)).await)
     }
 
     /// Sends a long poll, which the server holds for at most [`PROGRESS`].
     pub(crate) async fn wait(&self, header: &Traced<()>, request: Out) -> Result<In, NoReply> {
-        Ok(self.handle_response(self.stream.call(header.before(request)).await)?.reply)
+        Ok(self.handle_response(self.stream.call(header.with_request(request)).await)?.reply)
     }
 
     /// Skips the long polls that would find nothing, like the last one. See [`Lull::skip_long_polls`].
@@ -114,7 +114,7 @@ impl<Out: Message + Clone, In: ServerResponse> Endpoints<Out, In> {
 
     fn switch_to(&self, index: usize) {
         self.current.set(index);
-        self.rpc.turn_to(self.servers[self.current.get()]);
-        self.stream.turn_to(self.servers[self.current.get()]);
+        self.rpc.set_server(self.servers[self.current.get()]);
+        self.stream.set_server(self.servers[self.current.get()]);
     }
 }

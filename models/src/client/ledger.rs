@@ -47,8 +47,7 @@ impl LedgerQuery {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Refusal {
     /// The ledger rejected the request, so it had no effect.
-    #[doc(alias = "Rejected")]
-    Refused(RefuseReason),
+    Rejected(RefuseReason),
     /// The request produced no result. It may still take effect, unless [`NoReply::is_certain`] holds.
     Unknown(NoReply),
 }
@@ -87,7 +86,7 @@ impl LedgerClient {
         // A read carries the token only if the fence validates reads.
         let token = held.token().filter(|_| self.fence.promise().compares_tokens(true));
         let op = Op { token, ..self.operation(F::Read, held, job) };
-        let response = self.call(held.way(), &op, query.to_request(job, token, held.serial())).await?;
+        let response = self.call(held.access(), &op, query.to_request(job, token, held.serial())).await?;
         Ok(self.record_read(&op, response))
     }
 
@@ -137,19 +136,19 @@ impl LedgerClient {
         };
         let op = Op { token, value, idempotency_key: key, retry_of, ..self.operation(f, held, job) };
         self.journal.add_pending(&op, debit);
-        let outcome = self.call(held.way(), &op, request).await;
-        if let Err(Refusal::Refused(_) | Refusal::Unknown(NoReply::NotSent)) = outcome {
+        let outcome = self.call(held.access(), &op, request).await;
+        if let Err(Refusal::Rejected(_) | Refusal::Unknown(NoReply::NotSent)) = outcome {
             self.journal.remove_pending(op.op);
         }
         outcome?;
-        if held.way().counts_at_release() {
+        if held.access().commits_on_release() {
             let no_reply = match held.release().await {
                 Ok(true) => None,
                 Ok(false) => Some(NoReply::Error("the transaction was rolled back")),
                 Err(no_reply) => Some(no_reply),
             };
             if let Some(no_reply) = no_reply {
-                if no_reply.is_certain() {
+                if no_reply.is_definite() {
                     self.journal.remove_pending(op.op);
                 }
                 self.recorder.record_no_reply(&op, no_reply);
@@ -183,10 +182,10 @@ impl LedgerClient {
             None => access.call(&self.connection, traced).await,
         };
         match response {
-            Ok(Response::Refused(reason)) => {
+            Ok(Response::Rejected(reason)) => {
                 let error = Some(message(reason).to_owned());
                 self.recorder.record(Event::Fail(Op { error, ..self.recorder.completion(op) }));
-                Err(Refusal::Refused(reason))
+                Err(Refusal::Rejected(reason))
             }
             Ok(response) => Ok(response),
             Err(no_reply) => {

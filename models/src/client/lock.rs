@@ -10,7 +10,7 @@ use std::time::Duration;
 use fencepost_checker::history::{self, CheckDepth, Decider, Hold, LockId, OpId, TokenOrigin, WorkerId};
 use fencepost_sim::{FaultEvent, Message, Node, World};
 
-use crate::base::aims::FaultTargets;
+use crate::base::fault_targets::FaultTargets;
 use crate::base::rpc::{NoReply, Replied, Rpc, Traced};
 use crate::base::setting::Setting;
 use crate::harness::config::RunConfig;
@@ -34,8 +34,7 @@ pub struct LockInfo {
     /// Whether the client renews the lease.
     pub renews: bool,
     /// The application's misuse of a correct library, if any.
-    #[doc(alias = "misuse")]
-    pub slip: Option<ClientMisuse>,
+    pub misuse: Option<ClientMisuse>,
     /// The location of the protected data.
     pub data: DataPlacement,
 }
@@ -43,8 +42,8 @@ pub struct LockInfo {
 impl LockInfo {
     /// Returns the entry of a lock with tokens, whose client renews its lease and checks its deadline before each write.
     pub(crate) const fn new(family: &'static Family, name: &'static str, summary: &'static str) -> LockInfo {
-        let (check, data) = (CheckDepth::BeforeWrite, DataPlacement::Elsewhere);
-        LockInfo { name, family, summary, tokens: true, check, renews: true, slip: None, data }
+        let (check, data) = (CheckDepth::BeforeWrite, DataPlacement::Separate);
+        LockInfo { name, family, summary, tokens: true, check, renews: true, misuse: None, data }
     }
 }
 
@@ -52,11 +51,9 @@ impl LockInfo {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DataPlacement {
     /// On a separate server that is unaware of the lock.
-    #[doc(alias = "Separate")]
-    Elsewhere,
+    Separate,
     /// In the lock service's own store, but accessed independently of the lock.
-    #[doc(alias = "Colocated")]
-    Beside,
+    Colocated,
     /// In the lock service's own store, which rejects a holder's changes once another client has the lock.
     WithLock,
 }
@@ -90,8 +87,7 @@ pub struct Family {
     /// The name by which `--lock` selects all locks of the family.
     pub name: &'static str,
     /// The fault targets of the service.
-    #[doc(alias = "fault_targets")]
-    pub aims: &'static FaultTargets,
+    pub fault_targets: &'static FaultTargets,
     /// The settings specific to this family.
     pub settings: &'static [Setting],
     /// The entry point: [`run_with`](crate::harness::run::run_with), instantiated for the family's
@@ -123,9 +119,9 @@ pub struct RequestContext {
 }
 
 impl RequestContext {
-    /// Creates the context of the operation `op`, whose invocation `scribe` has recorded.
-    pub fn new(scribe: &WorkerRecorder, op: OpId, hold: Hold, lease: Duration) -> Self {
-        let (recorder, worker) = (scribe.recorder().clone(), scribe.worker());
+    /// Creates the context of the operation `op`, whose invocation `recorder` has recorded.
+    pub fn new(recorder: &WorkerRecorder, op: OpId, hold: Hold, lease: Duration) -> Self {
+        let (recorder, worker) = (recorder.recorder().clone(), recorder.worker());
         RequestContext { recorder, worker, op, due_ns: None, hold, lease }
     }
 
@@ -159,7 +155,7 @@ impl RequestContext {
         T: Send + 'static,
         In: Message,
     {
-        server.call(self.header().before(request))
+        server.call(self.header().with_request(request))
     }
 
     /// Returns the tracing header for this operation's requests.
@@ -185,8 +181,7 @@ pub struct Grant<W> {
     /// The party that decided that the lock was granted.
     pub decided_by: Decider,
     /// The holder's access to the resource.
-    #[doc(alias = "access")]
-    pub way: W,
+    pub access: W,
 }
 
 /// The reason why an acquire failed.
@@ -196,14 +191,13 @@ pub enum NotGranted {
     /// [`NoReply::is_certain`] holds.
     NoReply(NoReply),
     /// The service returned this non-retryable error and did not grant the lock.
-    #[doc(alias = "Rejected")]
-    Refused(&'static str),
+    Rejected(&'static str),
 }
 
 impl From<NoReply> for NotGranted {
     fn from(no_reply: NoReply) -> Self {
         match no_reply {
-            NoReply::Error(message) => NotGranted::Refused(message),
+            NoReply::Error(message) => NotGranted::Rejected(message),
             _ => NotGranted::NoReply(no_reply),
         }
     }
@@ -225,8 +219,7 @@ pub enum Renewed {
 pub trait Lock: 'static {
     /// The holder's access to the resource. Use [`OwnConnection`](crate::resources::access::OwnConnection)
     /// unless the lock and the data share a connection.
-    #[doc(alias = "Access")]
-    type Way: ResourceAccess;
+    type Access: ResourceAccess;
 
     /// Returns a client for another lock of the service, sharing this client's connections.
     fn for_lock(&self, lock: LockId) -> Self;
@@ -239,7 +232,7 @@ pub trait Lock: 'static {
     fn try_acquire(
         &self,
         context: &mut RequestContext,
-    ) -> impl Future<Output = Result<Option<Grant<Self::Way>>, NotGranted>>;
+    ) -> impl Future<Output = Result<Option<Grant<Self::Access>>, NotGranted>>;
 
     /// Waits until the lock is granted. A client that polls can delegate to
     /// [`Attempts::until_granted`](super::retry::Attempts::until_granted).
@@ -249,7 +242,7 @@ pub trait Lock: 'static {
     fn acquire(
         &self,
         context: &mut RequestContext,
-    ) -> impl Future<Output = Result<Grant<Self::Way>, NotGranted>>;
+    ) -> impl Future<Output = Result<Grant<Self::Access>, NotGranted>>;
 
     /// Extends the lease.
     ///

@@ -88,7 +88,7 @@ impl Attempts {
         self,
         lock: &L,
         context: &mut RequestContext,
-    ) -> Result<Grant<L::Way>, NotGranted> {
+    ) -> Result<Grant<L::Access>, NotGranted> {
         self.until(context, async |context| lock.try_acquire(context).await).await
     }
 
@@ -126,7 +126,7 @@ impl Attempts {
     }
 
     fn record_no_response(&mut self, no_reply: NoReply) -> Result<(), NoReply> {
-        if self.error.is_certain() || !no_reply.is_certain() {
+        if self.error.is_definite() || !no_reply.is_definite() {
             self.error = no_reply;
         }
         if self.budget.record_no_response() { Err(self.error) } else { Ok(()) }

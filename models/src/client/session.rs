@@ -28,7 +28,7 @@ use crate::recording::recorder::WorkerRecorder;
 #[derive(Debug)]
 pub(crate) struct Session<L> {
     node: Node,
-    scribe: WorkerRecorder,
+    recorder: WorkerRecorder,
     id: LockId,
     lock: L,
     lease: Duration,
@@ -38,7 +38,7 @@ pub(crate) struct Session<L> {
     renews_until_released: bool,
     releases_before_stopping: bool,
     check: CheckDepth,
-    slip: Option<ClientMisuse>,
+    misuse: Option<ClientMisuse>,
     discards_tokens: bool,
     /// Whether a renewal of any grant has failed.
     has_failed_to_renew: Cell<bool>,
@@ -49,7 +49,7 @@ pub(crate) struct Session<L> {
 pub(crate) struct Held<L: Lock> {
     session: Rc<Session<L>>,
     hold: Hold,
-    grant: Grant<L::Way>,
+    grant: Grant<L::Access>,
     /// The number of times that the worker has recomputed its write under this grant.
     serial: Cell<u64>,
     /// The lease deadline on the worker's monotonic clock. It never decreases.
@@ -76,10 +76,10 @@ pub(crate) struct Held<L: Lock> {
 
 impl<L: Lock> Session<L> {
     /// Creates a session with the check and renewal policies of `config`.
-    pub fn new(node: &Node, scribe: &WorkerRecorder, id: LockId, lock: L, config: &RunConfig) -> Rc<Self> {
+    pub fn new(node: &Node, recorder: &WorkerRecorder, id: LockId, lock: L, config: &RunConfig) -> Rc<Self> {
         Rc::new(Session {
             node: node.clone(),
-            scribe: scribe.clone(),
+            recorder: recorder.clone(),
             id,
             lease: lock.lease(config.lease),
             renew_deadline: config.chosen_renew_deadline().or(lock.renew_deadline()),
@@ -90,7 +90,7 @@ impl<L: Lock> Session<L> {
             releases_before_stopping: config.releases_on_sigterm()
                 && config.profile().releases_before_stopping,
             check: config.check(),
-            slip: config.misuse(),
+            misuse: config.misuse(),
             discards_tokens: config.discards_tokens(),
             has_failed_to_renew: Cell::new(false),
         })
@@ -100,7 +100,7 @@ impl<L: Lock> Session<L> {
     pub fn for_lock(&self, id: LockId) -> Rc<Self> {
         Rc::new(Session {
             node: self.node.clone(),
-            scribe: self.scribe.clone(),
+            recorder: self.recorder.clone(),
             id,
             lock: self.lock.for_lock(id),
             has_failed_to_renew: Cell::new(false),
@@ -127,15 +127,15 @@ impl<L: Lock> Session<L> {
         let outcome = self.lock.try_acquire(&mut context).await;
         let grant = self.end_acquire(&op, outcome)?;
         if grant.is_none() {
-            self.scribe.record_refused(&op, "somebody else has it");
+            self.recorder.record_refused(&op, "somebody else has it");
         }
         Ok(grant.map(|grant| self.start_holding(&op, &context, grant)))
     }
 
     fn begin_acquire(&self, job: JobId) -> (Op, RequestContext) {
-        let hold = self.scribe.recorder().next_hold();
+        let hold = self.recorder.recorder().next_hold();
         let op = Op { job: Some(job), ttl_ns: self.ttl_ns(), ..self.operation(F::Acquire, hold) };
-        self.scribe.record(Event::Invoke(op.clone()));
+        self.recorder.record(Event::Invoke(op.clone()));
         self.node.enter_role("waiter");
         let context = self.context(&op, hold);
         (op, context)
@@ -144,8 +144,8 @@ impl<L: Lock> Session<L> {
     fn end_acquire<T>(&self, op: &Op, outcome: Result<T, NotGranted>) -> Result<T, NotGranted> {
         self.node.leave_role("waiter");
         outcome.inspect_err(|not_granted| match not_granted {
-            NotGranted::NoReply(no_reply) => self.scribe.record_no_reply(op, *no_reply),
-            NotGranted::Refused(reason) => self.scribe.record_refused(op, reason),
+            NotGranted::NoReply(no_reply) => self.recorder.record_no_reply(op, *no_reply),
+            NotGranted::Rejected(reason) => self.recorder.record_refused(op, reason),
         })
     }
 
@@ -153,16 +153,16 @@ impl<L: Lock> Session<L> {
         self: &Rc<Self>,
         op: &Op,
         context: &RequestContext,
-        grant: Grant<L::Way>,
+        grant: Grant<L::Access>,
     ) -> Rc<Held<L>> {
         let held = self.believe(op, context, grant);
         let is_renewed =
-            !(self.slip == Some(ClientMisuse::ErrorEndsAllRenewals) && self.has_failed_to_renew.get());
+            !(self.misuse == Some(ClientMisuse::ErrorEndsAllRenewals) && self.has_failed_to_renew.get());
         if let Some(every) = self.renew_every.filter(|_| is_renewed) {
             self.node.spawn(held.clone().watchdog(every));
         }
         let watches_deadline =
-            self.lock.renew_deadline().is_none() && self.slip != Some(ClientMisuse::WaitsForRenewal);
+            self.lock.renew_deadline().is_none() && self.misuse != Some(ClientMisuse::WaitsForRenewal);
         if self.check == CheckDepth::Timer && watches_deadline {
             self.node.spawn(held.clone().deadline_timer());
         }
@@ -173,7 +173,7 @@ impl<L: Lock> Session<L> {
     }
 
     /// Records the success of an acquire, from which the worker acts as the holder.
-    fn believe(self: &Rc<Self>, op: &Op, context: &RequestContext, grant: Grant<L::Way>) -> Rc<Held<L>> {
+    fn believe(self: &Rc<Self>, op: &Op, context: &RequestContext, grant: Grant<L::Access>) -> Rc<Held<L>> {
         let held = Rc::new(Held {
             session: self.clone(),
             hold: context.hold,
@@ -198,11 +198,11 @@ impl<L: Lock> Session<L> {
     }
 
     fn operation(&self, f: F, hold: Hold) -> Op {
-        Op { lock: Some(self.id), hold: Some(hold), ..self.scribe.operation(f) }
+        Op { lock: Some(self.id), hold: Some(hold), ..self.recorder.operation(f) }
     }
 
     fn context(&self, op: &Op, hold: Hold) -> RequestContext {
-        RequestContext::new(&self.scribe, op.op, hold, self.lease)
+        RequestContext::new(&self.recorder, op.op, hold, self.lease)
     }
 
     fn ttl_ns(&self) -> Option<u64> {
@@ -246,15 +246,13 @@ impl<L: Lock> Held<L> {
     }
 
     /// Increments the sequence number, so that later requests supersede earlier ones.
-    #[doc(alias = "next_serial")]
-    pub fn begin_anew(&self) {
+    pub fn next_serial(&self) {
         self.serial.set(self.serial.get() + 1);
     }
 
     /// Returns the holder's access to the resource.
-    #[doc(alias = "access")]
-    pub fn way(&self) -> &L::Way {
-        &self.grant.way
+    pub fn access(&self) -> &L::Access {
+        &self.grant.access
     }
 
     /// Returns `true` if the worker has stopped acting on the lock.
@@ -274,13 +272,13 @@ impl<L: Lock> Held<L> {
         if self.remaining_ns() <= 0 && !self.not_owner.get() && self.session.lock.has_grace() {
             self.renew().await;
         }
-        let is_in_time = self.session.slip == Some(ClientMisuse::OnlyListens) || self.remaining_ns() > 0;
+        let is_in_time = self.session.misuse == Some(ClientMisuse::OnlyListens) || self.remaining_ns() > 0;
         if self.session.lock.is_lost() {
             self.not_owner.set(true);
         }
         let passed = is_in_time && !self.not_owner.get();
         self.record_check(passed);
-        if self.session.slip == Some(ClientMisuse::FinishesFirst) {
+        if self.session.misuse == Some(ClientMisuse::FinishesFirst) {
             return true;
         }
         if !passed {
@@ -291,7 +289,7 @@ impl<L: Lock> Held<L> {
 
     /// Checks the lease between two jobs of one grant. Returns `false` if the worker has stopped acting on it.
     pub(crate) async fn may_continue(&self) -> bool {
-        let finishes_first = self.session.slip == Some(ClientMisuse::FinishesFirst);
+        let finishes_first = self.session.misuse == Some(ClientMisuse::FinishesFirst);
         if !self.is_over()
             && self.check().await
             && finishes_first
@@ -305,7 +303,7 @@ impl<L: Lock> Held<L> {
     /// Returns the remaining lease on the clock that the worker uses.
     fn remaining_ns(&self) -> i64 {
         let node = &self.session.node;
-        match self.session.slip {
+        match self.session.misuse {
             Some(ClientMisuse::WallClock) => self.wall_deadline_ns.get() - node.wall_ns(),
             _ => self.deadline_ns.get() as i64 - node.monotonic_ns() as i64,
         }
@@ -339,15 +337,15 @@ impl<L: Lock> Held<L> {
     /// Ends the belief now, but keeps the lock for `delay`. A lock that `expires` meanwhile is left alone.
     pub(crate) async fn release_after(&self, delay: Duration, expires: bool) -> Result<bool, NoReply> {
         let mut op = self.session.operation(F::Release, self.hold);
-        self.session.scribe.record(Event::Invoke(op.clone()));
+        self.session.recorder.record(Event::Invoke(op.clone()));
         if !delay.is_zero() {
             self.session.node.sleep(delay).await;
-            op.sent_ns = Some(self.session.scribe.now_ns());
+            op.sent_ns = Some(self.session.recorder.now_ns());
         }
         if expires && self.remaining_ns() <= 0 {
             self.leave();
             self.session.lock.abandon();
-            self.session.scribe.record_refused(&op, "the lease has expired");
+            self.session.recorder.record_refused(&op, "the lease has expired");
             return Ok(false);
         }
         // Mark the event before leaving the role, so that a fault that targets the holder selects this node.
@@ -359,22 +357,21 @@ impl<L: Lock> Held<L> {
         self.is_release_unconfirmed.set(true);
         let outcome = self.session.lock.release(&self.session.context(&op, self.hold)).await;
         self.is_release_unconfirmed.set(outcome != Ok(true));
-        let scribe = &self.session.scribe;
+        let recorder = &self.session.recorder;
         match outcome {
-            Ok(true) => scribe.record(Event::Ok(scribe.completion(&op))),
-            Ok(false) => scribe.record_refused(&op, "not the owner"),
+            Ok(true) => recorder.record(Event::Ok(recorder.completion(&op))),
+            Ok(false) => recorder.record_refused(&op, "not the owner"),
             // Even `NotSent` is indeterminate: it can be the outcome of only the last of several requests.
-            Err(no_reply) => scribe.record_unknown(&op, no_reply),
+            Err(no_reply) => recorder.record_unknown(&op, no_reply),
         }
         outcome
     }
 
     /// Stops acting on the lock and leaves it to expire.
-    #[doc(alias = "abandon")]
-    pub fn cease(&self, reason: CeaseReason) {
+    pub fn abandon(&self, reason: CeaseReason) {
         if !self.ended.get() {
-            let (worker, hold) = (self.session.scribe.worker(), self.hold);
-            self.session.scribe.record(Event::Cease(Cease { worker, lock: self.session.id, hold, reason }));
+            let (worker, hold) = (self.session.recorder.worker(), self.hold);
+            self.session.recorder.record(Event::Cease(Cease { worker, lock: self.session.id, hold, reason }));
             self.leave();
             match reason {
                 CeaseReason::Lost | CeaseReason::DeadlinePassed => self.session.lock.step_down(),
@@ -385,9 +382,9 @@ impl<L: Lock> Held<L> {
 
     /// Records that the worker has learnt of the loss of the lock, and stops acting on it.
     pub fn learn_loss(&self, reason: LossReason) {
-        let (worker, hold) = (self.session.scribe.worker(), self.hold);
-        self.session.scribe.record(Event::Lost(Lost { worker, lock: self.session.id, hold, reason }));
-        self.cease(CeaseReason::Lost);
+        let (worker, hold) = (self.session.recorder.worker(), self.hold);
+        self.session.recorder.record(Event::Lost(Lost { worker, lock: self.session.id, hold, reason }));
+        self.abandon(CeaseReason::Lost);
     }
 
     /// Returns the context of requests that the library sends after or despite the application's belief. The history has
@@ -401,7 +398,7 @@ impl<L: Lock> Held<L> {
             self.session.check == CheckDepth::Timer && (self.timer_fired.get() || self.not_owner.get());
         if stopped && !self.ended.get() {
             self.record_check(false);
-            if self.session.slip == Some(ClientMisuse::FinishesFirst) {
+            if self.session.misuse == Some(ClientMisuse::FinishesFirst) {
                 return false;
             }
             self.give_up();
@@ -413,7 +410,7 @@ impl<L: Lock> Held<L> {
         if self.not_owner.get() {
             self.learn_loss(LossReason::NotOwner);
         } else {
-            self.cease(CeaseReason::DeadlinePassed);
+            self.abandon(CeaseReason::DeadlinePassed);
         }
     }
 
@@ -423,27 +420,27 @@ impl<L: Lock> Held<L> {
     }
 
     fn record_check(&self, passed: bool) {
-        let scribe = &self.session.scribe;
-        let deadline_ns = Some(match self.session.slip {
-            Some(ClientMisuse::WallClock) => scribe.now_ns().saturating_add_signed(self.remaining_ns()),
-            _ => scribe.true_ns_of(self.deadline_ns.get()),
+        let recorder = &self.session.recorder;
+        let deadline_ns = Some(match self.session.misuse {
+            Some(ClientMisuse::WallClock) => recorder.now_ns().saturating_add_signed(self.remaining_ns()),
+            _ => recorder.true_ns_of(self.deadline_ns.get()),
         });
-        let (worker, lock, hold) = (scribe.worker(), self.session.id, self.hold);
-        scribe.record(Event::Check(Check { worker, lock, hold, passed, deadline_ns }));
+        let (worker, lock, hold) = (recorder.worker(), self.session.id, self.hold);
+        recorder.record(Event::Check(Check { worker, lock, hold, passed, deadline_ns }));
     }
 
     /// Records the success of an acquire or renewal that was sent at monotonic time `sent_ns`. The history omits that
     /// time if it is that of the invocation.
     fn record_ok(&self, op: &Op, sent_ns: u64, was_sent_at_once: bool) {
-        self.session.scribe.record(Event::Ok(Op {
+        self.session.recorder.record(Event::Ok(Op {
             hold: Some(self.hold),
             token: self.token().filter(|_| op.f == F::Acquire),
             ttl_ns: self.session.validity_ns(sent_ns).or(op.ttl_ns),
             attempt: (op.f == F::Acquire).then_some(self.grant.attempts),
-            sent_ns: (!was_sent_at_once).then(|| self.session.scribe.true_ns_of(sent_ns)),
-            deadline_ns: Some(self.session.scribe.true_ns_of(self.session.deadline_ns(sent_ns))),
+            sent_ns: (!was_sent_at_once).then(|| self.session.recorder.true_ns_of(sent_ns)),
+            deadline_ns: Some(self.session.recorder.true_ns_of(self.session.deadline_ns(sent_ns))),
             decided_by: Some(self.grant.decided_by),
-            ..self.session.scribe.completion(op)
+            ..self.session.recorder.completion(op)
         }));
     }
 }

@@ -34,8 +34,7 @@ pub struct Applied<'a, M: Machine> {
     /// Whether this member is the first to apply the entry, which is when the entry takes effect.
     pub is_first: bool,
     /// The command and its output, or `None` for a leader's no-op entry or a duplicate proposal.
-    #[doc(alias = "result")]
-    pub done: Option<(&'a M::Command, &'a M::Output)>,
+    pub result: Option<(&'a M::Command, &'a M::Output)>,
     /// The member's state after applying the entry.
     pub state: &'a M,
 }
@@ -71,7 +70,7 @@ impl<C: Clone + Debug + Send + 'static> Message for raft::Message<C> {
             Rpc::Appended { outcome: Ok(_), .. } => Label::Reply("ack"),
             Rpc::Appended { .. } => Label::Reply("mismatch"),
             Rpc::Propose { .. } => Label::Named("propose"),
-            Rpc::ReadIndex { .. } | Rpc::ReadAt { .. } => Label::Heartbeat("read index"),
+            Rpc::ReadIndex { .. } | Rpc::ReadIndexResponse { .. } => Label::Heartbeat("read index"),
         })
     }
 }
@@ -107,8 +106,7 @@ impl<M: Machine> Group<M> {
     }
 
     /// Returns the first violation of each invariant, in order of detection.
-    #[doc(alias = "violations")]
-    pub fn breaches(&self) -> Vec<Breach> {
+    pub fn violations(&self) -> Vec<Breach> {
         self.invariants.borrow().breaches().to_vec()
     }
 

@@ -145,7 +145,7 @@ impl InvariantChecker {
 
     /// Records that a member applies `entry`. Returns `true` if it is the first to do so.
     pub(super) fn record_apply<C>(&mut self, me: MemberId, entry: &Entry<C>) -> bool {
-        let (position, view) = (entry.place, &mut self.members[me.index()]);
+        let (position, view) = (entry.position, &mut self.members[me.index()]);
         let is_in_order = position.index == view.applied + 1 && position.index <= view.commit_index;
         view.applied = position.index;
         if !is_in_order {
@@ -186,11 +186,11 @@ impl InvariantChecker {
         terms.truncate(kept);
         for entry in log.after(kept as u64) {
             let before = terms.last().copied().unwrap_or(0);
-            let known = *self.ancestry.entry(entry.place).or_insert((before, entry.proposal));
+            let known = *self.ancestry.entry(entry.position).or_insert((before, entry.proposal));
             if known != (before, entry.proposal) {
                 self.report(me, Invariant::LogMatching);
             }
-            terms.push(entry.place.term);
+            terms.push(entry.position.term);
         }
         self.members[me.index()].terms = terms;
         if kept < old_len && self.replica_count(self.committed.len()) < self.majority() {

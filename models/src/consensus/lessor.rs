@@ -40,18 +40,15 @@ pub trait Leased: Machine {
 #[derive(Clone, Copy, Debug)]
 pub struct LessorConfig {
     /// Interval between scans for expired leases.
-    #[doc(alias = "check_interval")]
-    pub look_every: Duration,
+    pub check_interval: Duration,
     /// Extra time that a new leader adds to each lease.
     pub extend: Duration,
     /// Expiry times are rounded up to a multiple of this. Zero disables rounding.
     pub round_up_to: Duration,
     /// Whether a leader that has missed ticks confirms its leadership before it renews or revokes a lease.
-    #[doc(alias = "confirms_leadership")]
-    pub is_careful: bool,
+    pub confirms_leadership: bool,
     /// Whether a deposed leader that has not yet noticed forwards its revocations to the new leader.
-    #[doc(alias = "forwards_revocations")]
-    pub passes_on: bool,
+    pub forwards_revocations: bool,
 }
 
 /// One server's tracker of lease expiry times.
@@ -93,8 +90,8 @@ impl<M: Leased> Lessor<M> {
 
     /// Starts the timer of each lease that is new to this leader, and drops obsolete timers.
     fn sync_expiries(&self) {
-        let standing = self.member.standing();
-        let leader_term = standing.leads.then_some(standing.term);
+        let standing = self.member.leader_status();
+        let leader_term = standing.is_ready_leader.then_some(standing.term);
         let is_new = self.leader_term.replace(leader_term) != leader_term;
         let (mut expiries, state) = (self.expiries.borrow_mut(), self.member.state());
         if leader_term.is_none() {
@@ -119,15 +116,13 @@ impl<M: Leased> Lessor<M> {
     }
 
     /// Returns `true` if this server believes that it is the leader and has taken over the leases.
-    #[doc(alias = "is_primary")]
-    pub fn decides(&self) -> bool {
-        let standing = self.member.standing();
-        standing.leads && self.leader_term.get() == Some(standing.term)
+    pub fn is_primary(&self) -> bool {
+        let standing = self.member.leader_status();
+        standing.is_ready_leader && self.leader_term.get() == Some(standing.term)
     }
 
     /// Returns the remaining time of a lease, or `None` if this server does not track it.
-    #[doc(alias = "remaining")]
-    pub fn left(&self, id: LeaseId) -> Option<Duration> {
+    pub fn remaining(&self, id: LeaseId) -> Option<Duration> {
         let expiry_ns = *self.expiries.borrow().get(&id)?;
         Some(Duration::from_nanos(expiry_ns.saturating_sub(self.node.monotonic_ns())))
     }
@@ -146,7 +141,7 @@ impl<M: Leased> Lessor<M> {
         if !is_live {
             while self.member.state().ttl(id).is_some() {
                 // The next leader restarts the lease, so it must not be reported as expired.
-                if !self.decides() {
+                if !self.is_primary() {
                     return Err(NotLeader);
                 }
                 self.member.change().await;
@@ -160,25 +155,25 @@ impl<M: Leased> Lessor<M> {
     /// Restarts a lease without checking for expiry. Does nothing unless the lease exists and this server is
     /// the leader.
     pub fn touch(&self, id: LeaseId) {
-        if let Some(ttl) = self.member.state().ttl(id).filter(|_| self.decides()) {
+        if let Some(ttl) = self.member.state().ttl(id).filter(|_| self.is_primary()) {
             self.expiries.borrow_mut().insert(id, self.expiry_after(ttl));
         }
     }
 
     async fn confirm_leadership(&self) -> bool {
-        if self.config.is_careful && !self.member.is_on_time() {
-            self.member.catch_up().await;
+        if self.config.confirms_leadership && !self.member.is_on_time() {
+            self.member.read_index().await;
         }
-        self.decides()
+        self.is_primary()
     }
 
     async fn expire_leases(self: Rc<Self>) {
         // All nodes start together. Without a random phase, this timer would stay in step with the clients' keepalives.
-        self.node.idle(self.node.draw_duration(Duration::ZERO..=self.config.look_every)).await;
+        self.node.idle(self.node.draw_duration(Duration::ZERO..=self.config.check_interval)).await;
         let lull = Lull::of(&self.node);
-        let first_expiry = || self.expiries.borrow().keys().filter_map(|id| self.left(*id)).min();
+        let first_expiry = || self.expiries.borrow().keys().filter_map(|id| self.remaining(*id)).min();
         loop {
-            lull.idle_at_most(&self.node, self.config.look_every, first_expiry).await;
+            lull.idle_at_most(&self.node, self.config.check_interval, first_expiry).await;
             let now_ns = self.node.monotonic_ns();
             let if_expired = |(id, expiry): (&LeaseId, &u64)| (*expiry <= now_ns).then_some(*id);
             let expired: Vec<LeaseId> = self.expiries.borrow().iter().filter_map(if_expired).collect();
@@ -195,7 +190,7 @@ impl<M: Leased> Lessor<M> {
             if !self.confirm_leadership().await {
                 return;
             }
-            if self.config.passes_on {
+            if self.config.forwards_revocations {
                 self.member.propose(M::expire(id)).await;
             } else {
                 self.member.propose_as_leader(M::expire(id)).await;

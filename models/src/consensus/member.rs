@@ -45,8 +45,7 @@ pub struct LeaderStatus {
     /// The leader of that term, or `None` if unknown.
     pub leader: Option<NodeId>,
     /// Whether this process is the leader and has applied its no-op entry, and thus all earlier entries.
-    #[doc(alias = "is_ready_leader")]
-    pub leads: bool,
+    pub is_ready_leader: bool,
 }
 
 /// A running Raft member. Each process start creates a new one.
@@ -141,7 +140,7 @@ impl<M: Machine> Member<M> {
     /// Runs the member until a disk operation fails, and returns the error.
     pub async fn run(&self) -> DiskError {
         let others = async {
-            if self.group.rules.keeps_links {
+            if self.group.rules.watch_leader {
                 select(pin!(self.listen()), pin!(self.watch_leader())).await;
             } else {
                 self.listen().await;
@@ -212,8 +211,8 @@ impl<M: Machine> Member<M> {
     fn update_leader_status(&self) {
         let raft = self.raft.borrow();
         let leader = raft.leader().map(|leader| self.nodes[usize::from(leader.0)]);
-        let leads = raft.first_index().is_some_and(|first| self.applied.get() >= first);
-        let standing = LeaderStatus { term: raft.term(), leader, leads };
+        let is_ready_leader = raft.first_index().is_some_and(|first| self.applied.get() >= first);
+        let standing = LeaderStatus { term: raft.term(), leader, is_ready_leader };
         let before = self.standing.replace(standing);
         if before != standing {
             let is_elected = |standing: LeaderStatus| standing.leader == Some(self.node.id());
@@ -270,8 +269,7 @@ impl<M: Machine> Member<M> {
 
     /// Waits until the local state reflects every entry committed before the call, so that a read is
     /// linearizable (thesis, §6.4). May never complete.
-    #[doc(alias = "read_index")]
-    pub async fn catch_up(&self) {
+    pub async fn read_index(&self) {
         let index = loop {
             // A response to an earlier process of this member must not match.
             let read = self.session.wrapping_add(self.next_proposal().serial);
@@ -323,8 +321,7 @@ impl<M: Machine> Member<M> {
     }
 
     /// Returns the leader status that the driver last observed.
-    #[doc(alias = "leader_status")]
-    pub(crate) fn standing(&self) -> LeaderStatus {
+    pub(crate) fn leader_status(&self) -> LeaderStatus {
         self.standing.get()
     }
 
@@ -348,7 +345,7 @@ impl<M: Machine> Member<M> {
         let raft = self.raft.borrow();
         let entry = |entry: &Entry<M::Command>| {
             let (label, hold) = entry.command.as_ref().map_or(("new term", None), label);
-            let (index, term) = (entry.place.index, entry.place.term);
+            let (index, term) = (entry.position.index, entry.position.term);
             let (is_durable, is_committed) = (index <= raft.durable_index(), index <= raft.commit_index());
             LogEntry { index, term, label, hold, is_durable, is_committed }
         };

@@ -39,20 +39,16 @@ pub struct Config {
     /// Duration of one tick.
     pub tick: Duration,
     /// Heartbeat interval, in ticks.
-    #[doc(alias = "heartbeat_tick")]
-    pub heartbeat: u32,
+    pub heartbeat_tick: u32,
     /// Minimum election timeout, in ticks.
-    #[doc(alias = "election_tick")]
-    pub election: u32,
+    pub election_tick: u32,
     /// Maximum random addition to the election timeout, in ticks. Redrawn for each election.
-    #[doc(alias = "election_jitter")]
-    pub spread: u32,
+    pub election_jitter: u32,
     /// Check-quorum interval in ticks, or `None` to disable it (thesis, §6.2 and §4.2.3).
     ///
     /// A leader steps down after an interval without responses from a majority. Members also ignore vote
     /// requests for `election` ticks after contact with a leader.
-    #[doc(alias = "check_quorum")]
-    pub quorum: Option<u32>,
+    pub check_quorum: Option<u32>,
     /// Enables pre-vote, so that a partitioned member does not disrupt the group when it rejoins (thesis,
     /// §9.6).
     pub pre_vote: bool,
@@ -60,8 +56,7 @@ pub struct Config {
     /// stale.
     pub lease_reads: bool,
     /// Whether followers keep a connection to the leader, and so detect its exit immediately.
-    #[doc(alias = "watch_leader")]
-    pub keeps_links: bool,
+    pub watch_leader: bool,
     /// Maximum number of entries per message.
     pub batch: usize,
     /// Number of applied entries between snapshots.
@@ -255,7 +250,7 @@ impl<C: Clone> Raft<C> {
             Rpc::Appended { outcome, round } => self.handle_append_response(from, outcome, round),
             Rpc::Propose { proposal, command } => drop(self.propose(proposal, command)),
             Rpc::ReadIndex { read } => self.read_for(from, read),
-            Rpc::ReadAt { read, index } => self.reads.push((read, index)),
+            Rpc::ReadIndexResponse { read, index } => self.reads.push((read, index)),
         }
     }
 
@@ -290,8 +285,8 @@ impl<C: Clone> Raft<C> {
 
     fn reset_election_timer(&mut self) {
         self.elapsed = 0;
-        let Config { election, spread, .. } = self.rules;
-        self.election_timeout = (self.random)(election..=election + spread);
+        let Config { election_tick, election_jitter, .. } = self.rules;
+        self.election_timeout = (self.random)(election_tick..=election_tick + election_jitter);
     }
 
     /// Reports that the leader is down. A follower then campaigns after `delay_ticks + 1` ticks.
@@ -330,7 +325,7 @@ impl<C: Clone> Raft<C> {
     pub(super) fn is_steady(&self) -> bool {
         match self.is_leader() {
             true => self.commit_index == self.log.last().index,
-            false => self.leader.is_some() && self.elapsed <= self.rules.heartbeat + 2,
+            false => self.leader.is_some() && self.elapsed <= self.rules.heartbeat_tick + 2,
         }
     }
 
@@ -340,7 +335,7 @@ impl<C: Clone> Raft<C> {
 
     /// Removes the messages that [need no prior write](Rpc::may_overtake_the_disk).
     pub(super) fn drain_early_messages(&mut self) -> impl Iterator<Item = (MemberId, Message<C>)> {
-        self.messages.extract_if(.., |(_, message)| message.rpc.may_overtake_the_disk())
+        self.messages.extract_if(.., |(_, message)| message.rpc.can_send_before_persist())
     }
 
     /// Returns the committed entries to apply next, even if only other members have persisted them.

@@ -79,7 +79,7 @@ pub(crate) async fn forward_to_leader<S: RequestHandler>(
 where
     S::Request: Message,
 {
-    let leader = member.standing().leader.filter(|leader| *leader != node.id())?;
+    let leader = member.leader_status().leader.filter(|leader| *leader != node.id())?;
     let connection: Rpc<Traced<S::Request>, S::Response> = Rpc::new(node, leader, service, timeout);
     connection.call(traced).await.ok().map(|replied| replied.reply)
 }

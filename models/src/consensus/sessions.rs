@@ -47,7 +47,7 @@ impl<M: Machine> Sessions<M> {
     pub(super) fn apply(&mut self, entry: &Entry<M::Command>) -> Option<M::Output> {
         let (Proposal { session, serial }, command) = (entry.proposal?, entry.command.as_ref()?);
         let is_new = self.done.entry(session).or_default().insert(serial);
-        is_new.then(|| self.state.apply(entry.place, command))
+        is_new.then(|| self.state.apply(entry.position, command))
     }
 }
 

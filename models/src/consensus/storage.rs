@@ -115,7 +115,7 @@ fn replay<C>(records: Vec<Record<C>>, snapshot: Option<Snapshot>) -> Saved<C> {
             Record::State(state) => hard_state = state,
             Record::Term(term) => hard_state.current_term = term,
             Record::Entry(entry) => {
-                entries.truncate((entry.place.index - start.index - 1) as usize);
+                entries.truncate((entry.position.index - start.index - 1) as usize);
                 entries.push(entry);
             }
         }

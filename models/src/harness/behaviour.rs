@@ -145,13 +145,13 @@ impl RunConfig {
 
     /// Returns `true` if each process counts the ticks of a scheduled task from its own start.
     pub fn has_own_phases(&self) -> bool {
-        self.workload.pace == Pace::AtEachTick && self.settings.choice(&SCHEDULE) != "cron"
+        self.workload.pace == Pace::Scheduled && self.settings.choice(&SCHEDULE) != "cron"
     }
 
     /// Returns the application's bug. A chosen deadline check replaces the bugs that consist in lacking one.
     pub fn misuse(&self) -> Option<ClientMisuse> {
         use ClientMisuse::{FinishesFirst, OnlyListens, WaitsForRenewal};
-        match self.lock.slip {
+        match self.lock.misuse {
             Some(OnlyListens | FinishesFirst | WaitsForRenewal) if self.chosen_check().is_some() => None,
             misuse => misuse,
         }
@@ -163,9 +163,9 @@ impl RunConfig {
     pub fn conflict(&self) -> Option<&'static str> {
         use ClientMisuse::{AnotherName, ErrorEndsAllRenewals, ErrorEndsRenewal, ReadsFirst, WallClock};
         let (pace, is_leader) = (self.workload.pace, self.workload.elects_leader());
-        let is_batch = pace == Pace::FromAList;
+        let is_batch = pace == Pace::Batch;
         Some(match self.misuse() {
-            Some(ReadsFirst) if is_leader || pace != Pace::OneAfterTheOther => {
+            Some(ReadsFirst) if is_leader || pace != Pace::Sequential => {
                 "only the workloads ledger and invoice can read before they acquire the lock"
             }
             Some(ReadsFirst) if self.fence.promise().compares_tokens(true) => {
@@ -183,7 +183,7 @@ impl RunConfig {
             Some(WallClock) if self.check() == CheckDepth::Timer => {
                 "the deadline timer runs on the monotonic clock, which this client does not use"
             }
-            _ if pace == Pace::AtEachTick
+            _ if pace == Pace::Scheduled
                 && self.profile().defect.is_some_and(|defect| defect.needs_read()) =>
             {
                 "this lock's defect is a stale read, and the workload tick does not read. For a task that does, use ledger"
@@ -194,12 +194,12 @@ impl RunConfig {
             // The model's client redoes a charge without any read, so it has no version and is always rejected.
             _ if self.restart == RestartPolicy::Redo
                 && self.fence.promise().versions
-                && self.workload.harm == Harm::DoubleDebits =>
+                && self.workload.anomaly == Harm::DoubleDebits =>
             {
                 "no version check stops a charge that is redone without looking, because it reads the new version. \
                  Use fence idempotency, or restart=ask"
             }
-            _ if pace == Pace::AtEachTick
+            _ if pace == Pace::Scheduled
                 && self.lock_at_least > self.lease
                 && self.profile().lifetime.has_lease() =>
             {
@@ -219,7 +219,7 @@ impl RunConfig {
     pub fn data(&self) -> DataPlacement {
         let is_shared = self.settings.choice(&DATA) == "shared" && self.profile().can_hold_data;
         match self.lock.data {
-            DataPlacement::Elsewhere if is_shared => DataPlacement::Beside,
+            DataPlacement::Separate if is_shared => DataPlacement::Colocated,
             placement => placement,
         }
     }
@@ -236,7 +236,7 @@ impl RunConfig {
         let has_check = self.settings.choice(&DEADLINE_CHECK) == "default" || self.chosen_check().is_some();
         let precluded = self.precludes_mistake();
         let (impossible, why) = match self.data() {
-            DataPlacement::Elsewhere => ("shared", "the model of its servers cannot hold the data"),
+            DataPlacement::Separate => ("shared", "the model of its servers cannot hold the data"),
             _ => ("separate", "the lock keeps the data in its own store"),
         };
         let verdicts = [

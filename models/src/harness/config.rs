@@ -18,8 +18,7 @@ pub struct Reseed {
     /// The true time of the reseeding.
     pub at: Duration,
     /// The seed of the continuation. Must not be 0.
-    #[doc(alias = "seed")]
-    pub luck: u64,
+    pub seed: u64,
 }
 
 /// The inputs that fully determine a run.
@@ -78,8 +77,7 @@ pub struct RunConfig {
     /// The time limit of the run, in simulated time.
     pub limit: Duration,
     /// An optional reseeding, to explore other continuations of the same prefix.
-    #[doc(alias = "reseed")]
-    pub turn: Option<Reseed>,
+    pub reseed: Option<Reseed>,
     /// The faults to inject. Results list them in this order.
     pub faults: Vec<Fault>,
     /// The settings of the lock's family, and those of the client's [`behaviour`](crate::catalogue::behaviour).
@@ -94,7 +92,7 @@ impl RunConfig {
         let breaks_trust = |what: &FaultKind| {
             matches!(what, FaultKind::LyingFsync | FaultKind::FailingFsync | FaultKind::RestoreBackup)
         };
-        !self.faults.iter().any(|fault| breaks_trust(&fault.what))
+        !self.faults.iter().any(|fault| breaks_trust(&fault.kind))
     }
 
     /// Returns the timeout of a downstream call: the longest work duration plus the request timeout.

@@ -153,7 +153,7 @@ impl<L: Lock> DynLock for L {
 // A method left at its default would silently ignore the wrapped lock.
 #[deny(clippy::missing_trait_methods)]
 impl Lock for AnyLock {
-    type Way = AnyAccess;
+    type Access = AnyAccess;
 
     fn for_lock(&self, lock: LockId) -> AnyLock {
         self.lock.for_lock(lock)
@@ -220,6 +220,6 @@ impl Lock for AnyLock {
 }
 
 fn erase(grant: Grant<impl ResourceAccess>) -> Grant<AnyAccess> {
-    let Grant { token, sent_ns, attempts, decided_by, way } = grant;
-    Grant { token, sent_ns, attempts, decided_by, way: AnyAccess::new(way) }
+    let Grant { token, sent_ns, attempts, decided_by, access } = grant;
+    Grant { token, sent_ns, attempts, decided_by, access: AnyAccess::new(access) }
 }

@@ -25,7 +25,7 @@ impl RunConfig {
     /// Raises `give_up_after`, so that a blocking acquire outlasts a job of each client, an abandoned lease and a
     /// dead connection.
     pub fn scale_give_up_after(&mut self) {
-        let queue = if self.workload.pace == Pace::OneAfterTheOther { self.clients } else { 0 };
+        let queue = if self.workload.pace == Pace::Sequential { self.clients } else { 0 };
         let wait = *self.work.end() * queue + self.lease * 2 + self.time_with_dead_primary();
         self.give_up_after = self.give_up_after.max(wait.min(MAX_SCALED));
     }
@@ -39,9 +39,9 @@ impl RunConfig {
         let handovers = self.lease / 3 * self.clients;
         let all = match self.workload.pace {
             _ if self.workload.elects_leader() => job * self.jobs + handovers,
-            Pace::OneAfterTheOther => (job * self.clients + handovers) * self.jobs,
-            Pace::AtEachTick => self.tick_every * self.jobs + job + self.lock_at_least,
-            Pace::FromAList => job * self.jobs,
+            Pace::Sequential => (job * self.clients + handovers) * self.jobs,
+            Pace::Scheduled => self.tick_every * self.jobs + job + self.lock_at_least,
+            Pace::Batch => job * self.jobs,
         };
         let seconds = (all * 2 + self.lease * 4 + self.time_with_dead_primary()).min(MAX_SCALED).as_secs();
         self.limit = self.limit.max(Duration::from_secs(seconds.next_multiple_of(60)));
@@ -71,22 +71,22 @@ impl RunConfig {
     /// Returns how far a scheduled client's clock can be behind another's. Such a client may find the lock taken for that
     /// long, because the others have already run its ticks.
     pub fn lateness(&self) -> Duration {
-        let steps = self.faults.iter().filter_map(|fault| match fault.what {
+        let steps = self.faults.iter().filter_map(|fault| match fault.kind {
             FaultKind::ClockStep { by_ns } => Some(by_ns.unsigned_abs()),
             _ => None,
         });
         let offset_ns = self.clock_offset_ns.start().abs_diff(*self.clock_offset_ns.end());
-        let is_scheduled = self.workload.pace == Pace::AtEachTick;
+        let is_scheduled = self.workload.pace == Pace::Scheduled;
         Duration::from_nanos(if is_scheduled { steps.fold(offset_ns, u64::saturating_add) } else { 0 })
     }
 
     /// Returns a time within which work resumes if the lock recovers at all.
     fn longest_stall(&self) -> Duration {
         let idle = match self.workload.pace {
-            Pace::AtEachTick => self.tick_every + self.lock_at_least,
-            Pace::OneAfterTheOther | Pace::FromAList => *self.retry.end(),
+            Pace::Scheduled => self.tick_every + self.lock_at_least,
+            Pace::Sequential | Pace::Batch => *self.retry.end(),
         };
-        let fault_ns = self.faults.iter().filter_map(|fault| fault.lasts_ns).max().unwrap_or(0);
+        let fault_ns = self.faults.iter().filter_map(|fault| fault.duration_ns).max().unwrap_or(0);
         let delays =
             self.lateness() + self.time_with_dead_primary() + Duration::from_nanos(fault_ns.unsigned_abs());
         MIN_STALL + (self.lease + idle) * 3 + delays

@@ -8,7 +8,7 @@ use fencepost_checker::history::{Event, F, NodeId, OpId, Worker};
 use fencepost_sim::fault::Trigger;
 use fencepost_sim::{Outgoing, World};
 
-use crate::base::aims::is_message_event;
+use crate::base::fault_targets::is_message_event;
 use crate::harness::config::RunConfig;
 use crate::harness::run::{RunOutput, run_compact};
 use crate::recording::recorder::Recorder;
@@ -49,7 +49,7 @@ pub(super) fn mark(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfi
     let log = LOG.take();
     let is_at_message =
         |when: &Trigger| matches!(when, Trigger::Event { name, .. } if is_message_event(name));
-    if log.is_none() && !config.faults.iter().any(|fault| is_at_message(&fault.when)) {
+    if log.is_none() && !config.faults.iter().any(|fault| is_at_message(&fault.trigger)) {
         return;
     }
     let mut marker = Marker {

@@ -106,7 +106,7 @@ impl RunConfig {
             | Mistake::IgnoreFailedTry
             | Mistake::ReadBeforeLock
             | Mistake::LockInTransaction
-                if self.lock.data != DataPlacement::Elsewhere =>
+                if self.lock.data != DataPlacement::Separate =>
             {
                 "the model makes this mistake only if the data is outside the lock's server, as with an -elsewhere lock"
             }
@@ -128,15 +128,13 @@ impl RunConfig {
         let (pace, is_leader) = (self.workload.pace, self.workload.elects_leader());
         let suits_leader =
             matches!(mistake, Mistake::DifferentNames | Mistake::Hang | Mistake::StopCompeting);
-        let is_scheduled = pace == Pace::AtEachTick;
+        let is_scheduled = pace == Pace::Scheduled;
         Some(match mistake {
-            Mistake::NoDoneCheck
-                if pace != Pace::OneAfterTheOther || is_leader || !self.workload.shares_jobs =>
-            {
+            Mistake::NoDoneCheck if pace != Pace::Sequential || is_leader || !self.workload.shares_jobs => {
                 "only the workload invoice makes the chosen mistake"
             }
             _ if suits_leader && is_leader => return None,
-            _ if pace == Pace::FromAList || is_leader => match suits_leader {
+            _ if pace == Pace::Batch || is_leader => match suits_leader {
                 true => "only the workloads ledger, invoice, tick and leader make the chosen mistake",
                 false => "only the workloads ledger, invoice and tick make the chosen mistake",
             },

@@ -10,7 +10,7 @@ use fencepost_checker::history::{
 use fencepost_sim::fault::{Fault, Target};
 use fencepost_sim::{Latency, Probe, RngDomain, RngStream, RunEnd, Trace, World};
 
-use crate::base::aims::{CLIENTS, EVERYBODY, FaultTargets};
+use crate::base::fault_targets::{ALL_NODES, CLIENTS, FaultTargets};
 use crate::base::policy::OwnerScope;
 use crate::client::journal::{Journal, Predecessors};
 use crate::client::lock::{ClientMisuse, DataPlacement, LockInfo, Service};
@@ -31,7 +31,7 @@ use crate::workload::WorkloadInfo;
 const LOCK: LockId = LockId(0);
 
 /// The fault targets that every run has.
-pub const IN_EVERY_RUN: [&FaultTargets; 2] = [&CLIENTS, &ledger::AIMS];
+pub const IN_EVERY_RUN: [&FaultTargets; 2] = [&CLIENTS, &ledger::FAULT_TARGETS];
 
 /// The result of a run.
 #[derive(Clone, Debug)]
@@ -45,8 +45,7 @@ pub struct RunOutput {
     /// Whether the run finished or hit its time limit.
     pub end: RunEnd,
     /// Whether each fault fired, in schedule order.
-    #[doc(alias = "faults_fired")]
-    pub struck: Vec<bool>,
+    pub faults_fired: Vec<bool>,
     /// A hash of all engine events.
     pub engine_digest: u64,
 }
@@ -175,8 +174,8 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     }
     let service = start(&mut world, &recorder, &config);
     match config.data() {
-        DataPlacement::Elsewhere => ledger::start(&mut world, &recorder, &config),
-        DataPlacement::Beside | DataPlacement::WithLock => ledger::stand_empty(&mut world),
+        DataPlacement::Separate => ledger::start(&mut world, &recorder, &config),
+        DataPlacement::Colocated | DataPlacement::WithLock => ledger::start_placeholder(&mut world),
     }
     downstream::start(&mut world);
     let backlog = Rc::new(Backlog::new(config.jobs_of(0)));
@@ -242,15 +241,15 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     if supervisor.is_none() {
         compact::expand(&header, &mut entries);
     }
-    let mut struck = world.faults_fired().into_iter();
-    let fired = is_possible.into_iter().map(|can_fire| can_fire && struck.next().unwrap_or(false));
+    let mut faults_fired = world.faults_fired().into_iter();
+    let fired = is_possible.into_iter().map(|can_fire| can_fire && faults_fired.next().unwrap_or(false));
     let placed = LockInfo { data: config.data(), ..*config.lock };
-    let struck = fired
+    let faults_fired = fired
         .zip(&config.faults)
         .map(|(has_fired, fault)| has_fired && !misses_ledger(fault, &placed))
         .collect();
     let (workload, engine_digest) = (config.workload, world.digest());
-    RunOutput { workload, header, entries, end, struck, engine_digest }
+    RunOutput { workload, header, entries, end, faults_fired, engine_digest }
 }
 
 /// Returns `true` if every write and charge was acknowledged or refused. Any other may still reach the ledger.
@@ -270,12 +269,12 @@ fn simulate(
     recorder: &Recorder,
     mut may_continue: impl FnMut() -> bool,
 ) -> RunEnd {
-    if let Some(Reseed { at, luck }) = config.turn {
+    if let Some(Reseed { at, seed }) = config.reseed {
         world.run_while(at.min(config.limit), SUPERVISION_INTERVAL, &mut may_continue);
         if !may_continue() {
             return RunEnd::Stopped;
         }
-        world.reseed(luck);
+        world.reseed(seed);
     }
     loop {
         let deadline = config.deadline(&recorder.entries());
@@ -298,24 +297,25 @@ fn add_faults(world: &mut World, config: &RunConfig) -> Vec<bool> {
 
 /// Returns `true` if this run has every target of `fault`. For example, lock `none` has no servers.
 fn targets_exist(fault: &Fault, names: &[String], config: &RunConfig) -> bool {
-    let groups = IN_EVERY_RUN.into_iter().chain([config.lock.family.aims, config.workload.aims()]);
+    let groups =
+        IN_EVERY_RUN.into_iter().chain([config.lock.family.fault_targets, config.workload.fault_targets()]);
     let roles: Vec<&str> = groups.flat_map(|group| group.every_role()).map(|role| role.name).collect();
     let exists = |target: &Target| match target {
         Target::Node(name) => names.contains(name),
         Target::Role(role) | Target::Some { role, .. } => {
-            role == EVERYBODY.name || roles.contains(&role.as_str())
+            role == ALL_NODES.name || roles.contains(&role.as_str())
         }
     };
-    exists(&fault.target) && fault.what.other().is_none_or(exists)
+    exists(&fault.target) && fault.kind.other().is_none_or(exists)
 }
 
 /// Returns `true` if `fault` names the ledger's node, which is idle because `lock` keeps the data in its own servers. Such a
 /// fault tests nothing, so it never counts as fired.
 pub fn misses_ledger<N>(fault: &Fault<N>, lock: &LockInfo) -> bool {
     let is_ledger =
-        |target: &Target| matches!(target, Target::Node(name) if name == ledger::AIMS.nodes[0].name);
-    lock.data != DataPlacement::Elsewhere
-        && (is_ledger(&fault.target) || fault.what.other().is_some_and(is_ledger))
+        |target: &Target| matches!(target, Target::Node(name) if name == ledger::FAULT_TARGETS.nodes[0].name);
+    lock.data != DataPlacement::Separate
+        && (is_ledger(&fault.target) || fault.kind.other().is_some_and(is_ledger))
 }
 
 /// Returns the number of locks. If the first client misnames its lock, that is the last one.
@@ -329,7 +329,7 @@ fn accepts_any_owner(config: &RunConfig) -> bool {
 }
 
 pub(crate) fn has_misnamed_lock(config: &RunConfig) -> bool {
-    config.lock.slip == Some(ClientMisuse::AnotherName)
+    config.lock.misuse == Some(ClientMisuse::AnotherName)
         || config.chosen_mistake() == Some(Mistake::DifferentNames)
 }
 
@@ -346,16 +346,16 @@ fn add_client(
     world.add_node(&format!("client-{}", client + 1), move |node| {
         CLIENTS.join(&node);
         let worker = WorkerId(client);
-        let scribe = WorkerRecorder::new(&recorder, &node, worker);
+        let recorder = WorkerRecorder::new(&recorder, &node, worker);
         let id = if client == 0 && has_misnamed_lock(&config) { LockId(locks(&config) - 1) } else { LOCK };
         let mut lock = service.client(&node, id, &config);
         if config.chosen_mistake() == Some(Mistake::ReleaseOnOtherConnection) {
             lock = lock.releasing_through(service.client(&node, id, &config));
         }
-        let session = Session::new(&node, &scribe, id, lock, &config);
+        let session = Session::new(&node, &recorder, id, lock, &config);
         let is_moved = config.is_data_moved();
         let shared_data = is_moved.then(|| service.connect_to_data(&node, &config)).flatten();
-        Worker::new(node, scribe, session, config.clone(), (journal.clone(), backlog.clone()), shared_data)
+        Worker::new(node, recorder, session, config.clone(), (journal.clone(), backlog.clone()), shared_data)
             .run()
     })
 }

@@ -3,7 +3,7 @@
 use fencepost_sim::fault::Fault;
 use fencepost_sim::system_fault::SystemKind;
 
-use crate::base::aims::{FaultTargets, Role};
+use crate::base::fault_targets::{FaultTargets, Role};
 
 /// An event that a system's model injects by itself when the simulator triggers it. It has no parameters and no duration.
 #[derive(Debug)]
@@ -27,6 +27,6 @@ pub struct SystemFault {
 impl SystemFault {
     /// Returns `true` if a schedule has a fault of this kind.
     pub fn is_in(&self, schedule: &[Fault]) -> bool {
-        schedule.iter().any(|fault| fault.what.system_kind() == Some(self.kind))
+        schedule.iter().any(|fault| fault.kind.system_kind() == Some(self.kind))
     }
 }

@@ -62,7 +62,7 @@ enum JobError {
 /// One incarnation of a worker.
 pub(crate) struct Worker {
     node: Node,
-    scribe: WorkerRecorder,
+    recorder: WorkerRecorder,
     config: Rc<RunConfig>,
     /// Outlives the process, so that a restarted worker continues with its current job.
     journal: Rc<Journal>,
@@ -84,18 +84,18 @@ pub(crate) struct Worker {
 impl Worker {
     pub(crate) fn new(
         node: Node,
-        scribe: WorkerRecorder,
+        recorder: WorkerRecorder,
         session: Rc<Session<AnyLock>>,
         config: Rc<RunConfig>,
         (journal, backlog): (Rc<Journal>, Rc<Backlog>),
         shared_data: Option<AnyAccess>,
     ) -> Self {
-        let ledger = LedgerClient::with_journal(&node, &scribe, &config, &journal).through(shared_data);
+        let ledger = LedgerClient::with_journal(&node, &recorder, &config, &journal).through(shared_data);
         let (server, timeout) = (node.lookup("downstream"), config.call_timeout());
         let downstream = Rpc::new(&node, server, downstream::SERVICE, timeout);
         Worker {
             node,
-            scribe,
+            recorder,
             mistake: config.chosen_mistake(),
             reentered: Cell::new(None),
             config,
@@ -127,9 +127,9 @@ impl Worker {
     async fn run_jobs(&self) {
         match self.config.workload.pace {
             _ if self.config.workload.elects_leader() => self.run_election().await,
-            Pace::OneAfterTheOther => self.run_sequential().await,
-            Pace::AtEachTick => self.run_scheduled().await,
-            Pace::FromAList => self.run_batch().await,
+            Pace::Sequential => self.run_sequential().await,
+            Pace::Scheduled => self.run_scheduled().await,
+            Pace::Batch => self.run_batch().await,
         }
         self.journal.finish();
         self.linger().await;
@@ -141,7 +141,7 @@ impl Worker {
         }
         while let Some(job) = self.journal.job() {
             if let Err(reason) = self.run_job(job).await {
-                self.scribe.record(Event::GiveUp(GiveUp { worker: self.scribe.worker(), job, reason }));
+                self.recorder.record(Event::GiveUp(GiveUp { worker: self.recorder.worker(), job, reason }));
                 self.stop_competing().await;
                 self.journal.advance();
             }
@@ -179,7 +179,7 @@ impl Worker {
         };
         let held = acquired.map_err(|not_granted| match not_granted {
             NotGranted::NoReply(_) => GiveUpReason::NoAnswer,
-            NotGranted::Refused(_) => GiveUpReason::Refused,
+            NotGranted::Rejected(_) => GiveUpReason::Refused,
         })?;
         let outcome = self.perform(&held, job, early).await;
         // Advance the journal first, so that a crash during the release does not repeat the job.
@@ -197,7 +197,7 @@ impl Worker {
             _ if self.leave_mistakenly(held) => {}
             _ if self.skips_release(held) => self.skip_release(held).await,
             // The write may still arrive, so let the lock expire.
-            Err(JobError::Unknown) => held.cease(CeaseReason::UnknownOutcome),
+            Err(JobError::Unknown) => held.abandon(CeaseReason::UnknownOutcome),
             _ if held.is_over() => {}
             // The outcome is already in the history.
             _ => drop(held.release().await),
@@ -209,7 +209,7 @@ impl Worker {
 
     /// Reads the data before the lock is acquired, if that is the client's mistake. Returns `None` for other clients.
     async fn read_first(&self, job: JobId) -> Result<Option<Value>, JobError> {
-        let reads_first = self.config.lock.slip == Some(ClientMisuse::ReadsFirst)
+        let reads_first = self.config.lock.misuse == Some(ClientMisuse::ReadsFirst)
             || self.mistake.is_some_and(Mistake::reads_first);
         let Some(query) = self.config.workload.steps.query(false).filter(|_| reads_first) else {
             return Ok(None);
@@ -267,7 +267,7 @@ impl Worker {
 
     /// Computes the write or charge for `job` from the result of its read.
     fn change(&self, job: JobId, response: Option<&Value>) -> Value {
-        let id = self.scribe.recorder().next_debit();
+        let id = self.recorder.recorder().next_debit();
         self.config.workload.steps.change(response, Debit { id, invoice: job, amount: self.config.amount })
     }
 
@@ -282,8 +282,8 @@ impl Worker {
     }
 
     fn begin(&self, held: &Held<AnyLock>, job: JobId) {
-        let begin = Begin { worker: self.scribe.worker(), job, hold: Some(held.hold()) };
-        self.scribe.record(Event::Begin(begin));
+        let begin = Begin { worker: self.recorder.worker(), job, hold: Some(held.hold()) };
+        self.recorder.record(Event::Begin(begin));
     }
 
     async fn work(&self, held: &Held<AnyLock>, job: JobId) -> Result<(), JobError> {
@@ -306,15 +306,16 @@ impl Worker {
         &self,
         held: &Held<AnyLock>,
         job: JobId,
-        takes: Duration,
+        duration: Duration,
     ) -> Result<(), NoReply> {
-        let (hold, worker) = (Some(held.hold()), self.scribe.worker());
-        let op = Op { hold, job: Some(job), ..self.scribe.operation(F::Call) };
-        self.scribe.record(Event::Invoke(op.clone()));
-        let outcome = self.downstream.call(Traced { op: op.op, worker, hold, request: Task { takes } }).await;
+        let (hold, worker) = (Some(held.hold()), self.recorder.worker());
+        let op = Op { hold, job: Some(job), ..self.recorder.operation(F::Call) };
+        self.recorder.record(Event::Invoke(op.clone()));
+        let outcome =
+            self.downstream.call(Traced { op: op.op, worker, hold, request: Task { duration } }).await;
         match outcome {
-            Ok(_) => self.scribe.record(Event::Ok(self.scribe.completion(&op))),
-            Err(no_reply) => self.scribe.record_no_reply(&op, no_reply),
+            Ok(_) => self.recorder.record(Event::Ok(self.recorder.completion(&op))),
+            Err(no_reply) => self.recorder.record_no_reply(&op, no_reply),
         }
         outcome.map(|_| ())
     }
@@ -334,15 +335,15 @@ impl Worker {
 /// Maps a failed request to the outcome of the attempt. A stale token also reveals that the lock is lost.
 fn handle_failure(held: &Held<AnyLock>, refusal: Refusal, is_write: bool) -> Result<(), JobError> {
     Err(match refusal {
-        Refusal::Refused(RefuseReason::StaleToken) => {
+        Refusal::Rejected(RefuseReason::StaleToken) => {
             if !held.is_over() {
                 held.learn_loss(LossReason::StaleToken);
             }
             JobError::Retryable
         }
-        Refusal::Refused(RefuseReason::DuplicateKey) => return Ok(()),
-        Refusal::Refused(_) => JobError::Retryable,
-        Refusal::Unknown(no_reply) if is_write && !no_reply.is_certain() => JobError::Unknown,
+        Refusal::Rejected(RefuseReason::DuplicateKey) => return Ok(()),
+        Refusal::Rejected(_) => JobError::Retryable,
+        Refusal::Unknown(no_reply) if is_write && !no_reply.is_definite() => JobError::Unknown,
         Refusal::Unknown(no_reply) if no_reply.is_silence() => JobError::NoResponse,
         Refusal::Unknown(_) => JobError::Retryable,
     })

@@ -223,7 +223,7 @@ impl WorkerRecorder {
 
     /// Records an operation as failed if `no_reply` is definite, and as indeterminate otherwise.
     pub fn record_no_reply(&self, invocation: &Op, no_reply: NoReply) {
-        if no_reply.is_certain() {
+        if no_reply.is_definite() {
             self.record_refused(invocation, no_reply.message());
         } else {
             self.record_unknown(invocation, no_reply);

@@ -22,13 +22,12 @@ use crate::recording::recorder::Recorder;
 pub(crate) trait TenureObserver: fmt::Debug {
     /// Handles an event as it occurs. `deadline_ms` is the new deadline, if any, in Unix milliseconds on the
     /// server's wall clock.
-    #[doc(alias = "observe")]
-    fn hear(&self, event: Event, deadline_ms: Option<i64>);
+    fn observe(&self, event: Event, deadline_ms: Option<i64>);
 }
 
 /// Records each event directly, for services in which a single server decides.
 impl TenureObserver for Recorder {
-    fn hear(&self, event: Event, _: Option<i64>) {
+    fn observe(&self, event: Event, _: Option<i64>) {
         self.push(event);
     }
 }
@@ -88,13 +87,13 @@ impl Tenures {
     /// or never if that is `None`.
     pub fn grant(self: &Rc<Self>, tenure: Tenure, deadline_ms: Option<i64>) {
         self.track(&tenure, deadline_ms);
-        self.observer.hear(Event::Grant(tenure), deadline_ms);
+        self.observer.observe(Event::Grant(tenure), deadline_ms);
     }
 
     /// Records a renewal with a new deadline.
     pub fn renew(self: &Rc<Self>, tenure: Tenure, deadline_ms: Option<i64>) {
         self.track(&tenure, deadline_ms);
-        self.observer.hear(Event::Renew(tenure), deadline_ms);
+        self.observer.observe(Event::Renew(tenure), deadline_ms);
     }
 
     fn track(self: &Rc<Self>, tenure: &Tenure, deadline_ms: Option<i64>) {
@@ -124,18 +123,17 @@ impl Tenures {
         let mut last = self.last.borrow_mut();
         let Some(last) = last.get_mut(&(server, lock)).filter(|last| last.hold == hold) else { return };
         if !std::mem::replace(&mut last.has_ended, true) {
-            self.observer.hear(Event::End(End { server, lock, hold, cause, by }), None);
+            self.observer.observe(Event::End(End { server, lock, hold, cause, by }), None);
         }
     }
 
     /// Ends all tenures at a server that has lost its state.
     pub fn forget(self: &Rc<Self>, server: NodeId) {
-        self.has_only(server, &[]);
+        self.replace_grants(server, &[]);
     }
 
     /// Replaces a server's grants and their deadlines with `held`, after a restart or a failover.
-    #[doc(alias = "replace_grants")]
-    pub fn has_only(self: &Rc<Self>, server: NodeId, held: &[(LockId, Hold, Option<i64>)]) {
+    pub fn replace_grants(self: &Rc<Self>, server: NodeId, held: &[(LockId, Hold, Option<i64>)]) {
         let before: Vec<(LockId, Hold)> = {
             let last = self.last.borrow();
             let of_server = last.iter().filter(|((at, _), _)| *at == server);
@@ -153,7 +151,7 @@ impl Tenures {
             self.track(&Tenure { server, lock, hold, token: None, ttl_ns, by: By::default() }, deadline_ms);
             if last.is_none_or(|last| last.has_ended) {
                 let event = Event::Authority(Authority { server, lock, hold, acknowledges: true });
-                self.observer.hear(event, deadline_ms);
+                self.observer.observe(event, deadline_ms);
             }
         }
     }
@@ -176,7 +174,7 @@ impl Tenures {
                 let (hold, ttl_ns) = (last.hold, last.ttl_ns);
                 let revived = Tenure { server, lock, hold, token: None, ttl_ns, by: By::default() };
                 self.track(&revived, Some(deadline_ms));
-                self.observer.hear(Event::Revive(revived), Some(deadline_ms));
+                self.observer.observe(Event::Revive(revived), Some(deadline_ms));
             }
         }
     }

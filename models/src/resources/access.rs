@@ -27,8 +27,7 @@ pub trait ResourceAccess: 'static {
     ) -> impl Future<Output = Result<Response, NoReply>>;
 
     /// Returns `true` if changes commit only on release, because they share the lock's transaction.
-    #[doc(alias = "commits_on_release")]
-    fn counts_at_release(&self) -> bool {
+    fn commits_on_release(&self) -> bool {
         false
     }
 }
@@ -68,7 +67,7 @@ trait DynAccess {
         own: &'a ResourceConnection,
         request: Traced<Request>,
     ) -> LocalBoxFuture<'a, Result<Response, NoReply>>;
-    fn counts_at_release(&self) -> bool;
+    fn commits_on_release(&self) -> bool;
 }
 
 impl<W: ResourceAccess> DynAccess for W {
@@ -80,8 +79,8 @@ impl<W: ResourceAccess> DynAccess for W {
         Box::pin(ResourceAccess::call(self, own, request))
     }
 
-    fn counts_at_release(&self) -> bool {
-        ResourceAccess::counts_at_release(self)
+    fn commits_on_release(&self) -> bool {
+        ResourceAccess::commits_on_release(self)
     }
 }
 
@@ -91,7 +90,7 @@ impl ResourceAccess for AnyAccess {
         self.0.call(own, request).await
     }
 
-    fn counts_at_release(&self) -> bool {
-        self.0.counts_at_release()
+    fn commits_on_release(&self) -> bool {
+        self.0.commits_on_release()
     }
 }

@@ -4,17 +4,17 @@ use std::time::Duration;
 
 use fencepost_sim::{Incoming, Message, Node, World};
 
-use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
+use crate::base::fault_targets::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::rpc::Traced;
 
 /// The service name that clients connect to.
 pub(crate) const SERVICE: &str = "downstream";
 
 /// The fault targets of the downstream service.
-pub(crate) const AIMS: FaultTargets = FaultTargets::server(&[NodeInfo {
+pub(crate) const FAULT_TARGETS: FaultTargets = FaultTargets::server(&[NodeInfo {
     name: "downstream",
     count: NodeCount::One,
-    meaning: "the slow service that the invoice workload calls while it holds the lock",
+    description: "the slow service that the invoice workload calls while it holds the lock",
     has_disk: false,
 }]);
 
@@ -22,8 +22,7 @@ pub(crate) const AIMS: FaultTargets = FaultTargets::server(&[NodeInfo {
 #[derive(Clone, Debug)]
 pub struct Task {
     /// The processing time.
-    #[doc(alias = "duration")]
-    pub takes: Duration,
+    pub duration: Duration,
 }
 
 /// The response to a completed [`Task`].
@@ -39,14 +38,14 @@ pub fn start(world: &mut World) {
 
 /// Processes tasks concurrently.
 async fn serve(node: Node) {
-    AIMS.join(&node);
+    FAULT_TARGETS.join(&node);
     let inbox = node.bind::<Traced<Task>, Finished>(SERVICE).ignoring_endings();
     loop {
         let (client, incoming) = inbox.recv().await;
         let Incoming::Message(traced) = incoming else { continue };
         let worker = node.clone();
         node.spawn(async move {
-            worker.sleep(traced.request.takes).await;
+            worker.sleep(traced.request.duration).await;
             client.send(Finished);
         });
     }

@@ -49,8 +49,8 @@ pub struct FenceInfo {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Memory {
     /// The highest token seen.
-    #[doc(alias = "highest_token")]
-    pub(crate) bar: Option<u64>,
+    #[serde(rename = "bar")]
+    pub(crate) highest_token: Option<u64>,
     /// The highest [`Proof::serial`] seen with that token.
     #[serde(default, skip_serializing_if = "is_first")]
     pub serial: u64,
@@ -90,8 +90,7 @@ pub trait Fence {
     fn admit_write(&self, memory: &mut Memory, proof: Proof, version: u64) -> Result<(), RefuseReason>;
 
     /// Returns `true` if a read's changes to the fence state are made durable before the response.
-    #[doc(alias = "persists_reads")]
-    fn keeps_reads(&self) -> bool {
+    fn persists_reads(&self) -> bool {
         true
     }
 
@@ -126,17 +125,17 @@ pub fn fence(mode: FenceMode) -> Box<dyn Fence> {
 impl Memory {
     /// Returns the highest token seen and its highest sequence number.
     pub(crate) fn bar(&self) -> (Option<u64>, u64) {
-        (self.bar, self.serial)
+        (self.highest_token, self.serial)
     }
 
     /// Rejects a missing or stale token, and otherwise stores it as the highest seen.
     fn check_token(&mut self, token: Option<u64>) -> Result<(), RefuseReason> {
         let token = token.ok_or(RefuseReason::NoToken)?;
-        if self.bar.is_some_and(|bar| token < bar) {
+        if self.highest_token.is_some_and(|bar| token < bar) {
             return Err(RefuseReason::StaleToken);
         }
-        if self.bar < Some(token) {
-            (self.bar, self.serial) = (Some(token), 0);
+        if self.highest_token < Some(token) {
+            (self.highest_token, self.serial) = (Some(token), 0);
         }
         Ok(())
     }

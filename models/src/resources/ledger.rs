@@ -23,7 +23,7 @@ pub(crate) use change::LedgerChange;
 use log::Log;
 pub(crate) use recorder::LedgerRecorder;
 
-use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
+use crate::base::fault_targets::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::rpc::Traced;
 use crate::harness::config::RunConfig;
 use crate::recording::recorder::Recorder;
@@ -87,8 +87,8 @@ pub enum Response {
     /// The change is applied and durable.
     Done,
     /// The request was rejected and will never be applied.
-    #[doc(alias = "Rejected")]
-    Refused(RefuseReason),
+    #[serde(rename = "Refused")]
+    Rejected(RefuseReason),
 }
 
 impl Message for Response {}
@@ -112,7 +112,7 @@ pub(crate) struct State {
 impl State {
     /// Returns the history event for a recovery to this state.
     pub(crate) fn recovered(&self) -> Event {
-        let (bar, record) = (self.memory.bar, self.record.clone());
+        let (bar, record) = (self.memory.highest_token, self.record.clone());
         Event::Recover(Recover { resource: LEDGER, bar, record })
     }
 
@@ -157,11 +157,11 @@ impl Ledger {
 
     /// Executes or rejects a request. Returns the history event and the response.
     pub fn handle(&mut self, traced: &Traced<Request>) -> (Event, Response) {
-        let bar_before = self.state.memory.bar;
+        let bar_before = self.state.memory.highest_token;
         let version_before = self.state.record.version;
         self.seq += 1;
         let admitted = self.admit(&traced.request);
-        assert!(self.state.memory.bar >= bar_before, "the highest token must not decrease");
+        assert!(self.state.memory.highest_token >= bar_before, "the highest token must not decrease");
         match admitted {
             Ok(()) => {
                 let (value, response) = self.execute(&traced.request);
@@ -170,7 +170,7 @@ impl Ledger {
                 let event = self.applied(traced, bar_before, value);
                 (event, response)
             }
-            Err(reason) => (self.refused(traced, reason), Response::Refused(reason)),
+            Err(reason) => (self.refused(traced, reason), Response::Rejected(reason)),
         }
     }
 
@@ -223,7 +223,7 @@ impl Ledger {
             hold: traced.hold,
             token: proof.token,
             bar_before,
-            bar_after: self.state.memory.bar,
+            bar_after: self.state.memory.highest_token,
             version_read: proof.base_version,
             version: self.state.record.version,
             durable: true,
@@ -242,7 +242,7 @@ impl Ledger {
             f: function(&traced.request),
             hold: traced.hold,
             token: proof.token,
-            bar: self.state.memory.bar,
+            bar: self.state.memory.highest_token,
             version_read: proof.base_version,
             version: self.state.record.version,
             reason,
@@ -274,10 +274,10 @@ fn function(request: &Request) -> F {
 }
 
 /// The fault targets of the ledger.
-pub const AIMS: FaultTargets = FaultTargets::server(&[NodeInfo {
+pub const FAULT_TARGETS: FaultTargets = FaultTargets::server(&[NodeInfo {
     name: "ledger",
     count: NodeCount::One,
-    meaning: "the resource that the lock protects",
+    description: "the resource that the lock protects",
     has_disk: true,
 }]);
 
@@ -293,17 +293,16 @@ pub fn start(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig) {
 }
 
 /// Adds an idle placeholder for the ledger node, for runs in which the lock service stores the data.
-#[doc(alias = "start_placeholder")]
-pub(crate) fn stand_empty(world: &mut World) {
+pub(crate) fn start_placeholder(world: &mut World) {
     world.add_node("ledger", |node| async move {
-        AIMS.join(&node);
+        FAULT_TARGETS.join(&node);
         std::future::pending::<()>().await;
     });
 }
 
 /// Serves requests one at a time.
 async fn serve(node: Node, ledger_recorder: Rc<LedgerRecorder>, mut ledger: Ledger) {
-    AIMS.join(&node);
+    FAULT_TARGETS.join(&node);
     let log = Log::of(&node);
     if ledger_recorder.has_begun() {
         ledger.state = log.recover().await;
@@ -319,7 +318,7 @@ async fn serve(node: Node, ledger_recorder: Rc<LedgerRecorder>, mut ledger: Ledg
         let change = LedgerChange::by(&event, &ledger.state.memory);
         ledger_recorder.record(event);
         let fence_advanced = ledger.state.memory.bar() != bar;
-        if ledger.state.record.version != version || (fence_advanced && ledger.fence.keeps_reads()) {
+        if ledger.state.record.version != version || (fence_advanced && ledger.fence.persists_reads()) {
             log.store(&change, &ledger.state).await;
         }
         client.send(response);

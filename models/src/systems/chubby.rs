@@ -20,7 +20,7 @@ use fencepost_sim::{FaultEvent, Node, World};
 
 pub use client::ChubbyLock;
 
-use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
+use crate::base::fault_targets::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, LockInfo, Service, lease_declaration};
 use crate::client::profile::{Lifetime, Profile, ProofTerms};
@@ -29,8 +29,7 @@ use crate::harness::advice::Advice;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
-use crate::systems::cluster::lock_delay;
-use crate::systems::cluster::{Cluster, ClusterConfig, fault_targets};
+use crate::systems::cluster::{Cluster, ClusterConfig, fault_targets, lock_delay};
 use server::Server;
 
 const SERVICE: &str = "chubby";
@@ -38,14 +37,14 @@ const SERVICE: &str = "chubby";
 /// The paper gives no timers, but a typical failover of 4 to 6 s. An election timeout of 8 to 12 ticks gives that.
 const RULES: Config = Config {
     tick: Duration::from_millis(500),
-    heartbeat: 1,
-    election: 8,
-    spread: 4,
+    heartbeat_tick: 1,
+    election_tick: 8,
+    election_jitter: 4,
     // A leader that hears from no majority for this many ticks steps down.
-    quorum: Some(6),
+    check_quorum: Some(6),
     pre_vote: true,
     lease_reads: false,
-    keeps_links: false,
+    watch_leader: false,
     batch: 64,
     snapshot_every: 10_000,
     flaw: None,
@@ -62,8 +61,12 @@ const FSYNC: Setting =
     Setting::duration("chubby_fsync", Duration::from_millis(1), "fsync latency of a Chubby replica")
         .varying_up_to(Duration::from_millis(10));
 
-const FAMILY: Family =
-    Family { name: "chubby", aims: &FAULT_TARGETS, settings: &[LOCK_DELAY, FSYNC], run: run_with::<Chubby> };
+const FAMILY: Family = Family {
+    name: "chubby",
+    fault_targets: &FAULT_TARGETS,
+    settings: &[LOCK_DELAY, FSYNC],
+    run: run_with::<Chubby>,
+};
 
 pub(crate) const ADVICE: &[Advice] =
     &[Advice::on(&LOCK_DELAY).except(NO_DELAY, |lock| lock.name == NO_DELAY)];
@@ -94,8 +97,8 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
 /// Fault targets.
 const FAULT_TARGETS: FaultTargets = fault_targets(&[NodeInfo {
     name: "chubby",
-    count: NodeCount::These(5),
-    meaning: "a replica of the Chubby cell",
+    count: NodeCount::Fixed(5),
+    description: "a replica of the Chubby cell",
     has_disk: true,
 }]);
 

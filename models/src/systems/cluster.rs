@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use fencepost_sim::{FaultEvent, Node, NodeId, World};
 
-use crate::base::aims::{FaultTargets, NodeInfo, Point, SERVERS};
+use crate::base::fault_targets::{FaultTargets, NodeInfo, Point, SERVERS};
 use crate::consensus::raft::Config;
 use crate::consensus::server::{self, RequestHandler};
 use crate::consensus::{DiskWait, ELECTED, Group, LEADER, Member};
@@ -21,7 +21,7 @@ use registry::{LockState, Registry};
 
 /// The fault injection point that every request passes.
 pub(crate) const REQUEST: Point =
-    Point { name: "request", meaning: "in a lock server, before it handles a request", by: "server" };
+    Point { name: "request", description: "in a lock server, before it handles a request", role: "server" };
 
 /// Returns the fault targets of a cluster of `nodes`.
 pub(crate) const fn fault_targets(nodes: &'static [NodeInfo]) -> FaultTargets {
@@ -86,7 +86,9 @@ impl Cluster {
         let group =
             Group::with_disk_wait(recorder.probe(), names.clone(), plan.rules, can_trust, plan.disk_wait);
         // A leader steps down, and the first election fails.
-        recorder.lull.stop_heartbeats_after(plan.rules.tick * 3 * (plan.rules.election + plan.rules.spread));
+        recorder.lull.stop_heartbeats_after(
+            plan.rules.tick * 3 * (plan.rules.election_tick + plan.rules.election_jitter),
+        );
         let registry = Registry::new(recorder);
         let add = |name: &String| {
             let (plan, group, registry, new_handler) =

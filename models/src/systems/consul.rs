@@ -21,7 +21,7 @@ use fencepost_sim::{FaultEvent, Node, World};
 
 pub use client::ConsulLock;
 
-use crate::base::aims::{AFTER_ACQUIRE, FaultTargets, NodeCount, NodeInfo};
+use crate::base::fault_targets::{AFTER_ACQUIRE, FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
 use crate::client::lock::{ClientMisuse, Family, LockInfo, Service, lease_declaration};
 use crate::client::profile::{Lifetime, Profile, ProofTerms};
@@ -31,8 +31,7 @@ use crate::harness::advice::{Advice, Hazard};
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::recorder::Recorder;
-use crate::systems::cluster::lock_delay;
-use crate::systems::cluster::{Cluster, ClusterConfig, REQUEST, fault_targets};
+use crate::systems::cluster::{Cluster, ClusterConfig, REQUEST, fault_targets, lock_delay};
 use server::Server;
 
 const SERVICE: &str = "consul";
@@ -40,13 +39,13 @@ const SERVICE: &str = "consul";
 /// `raft_multiplier` is 5: heartbeat and election timeouts of 5 s, and a leader lease of 2.5 s.
 const RULES: Config = Config {
     tick: Duration::from_millis(100),
-    heartbeat: 5,
-    election: 50,
-    spread: 50,
-    quorum: Some(25),
+    heartbeat_tick: 5,
+    election_tick: 50,
+    election_jitter: 50,
+    check_quorum: Some(25),
     pre_vote: false,
     lease_reads: false,
-    keeps_links: false,
+    watch_leader: false,
     batch: 64,
     snapshot_every: 16_384,
     flaw: None,
@@ -77,7 +76,7 @@ pub(crate) const ADVICE: &[Advice] = &[
 
 const FAMILY: Family = Family {
     name: "consul",
-    aims: &FAULT_TARGETS,
+    fault_targets: &FAULT_TARGETS,
     settings: &[COUNT, FSYNC, LOCK_DELAY, CHECK_FAILS_AFTER],
     run: run_with::<Consul>,
 };
@@ -136,8 +135,8 @@ const fn lock(name: &'static str, summary: &'static str) -> LockInfo {
     LockInfo::new(&FAMILY, name, summary)
 }
 
-const fn misused_lock(name: &'static str, summary: &'static str, slip: ClientMisuse) -> LockInfo {
-    LockInfo { slip: Some(slip), ..lock(name, summary) }
+const fn misused_lock(name: &'static str, summary: &'static str, misuse: ClientMisuse) -> LockInfo {
+    LockInfo { misuse: Some(misuse), ..lock(name, summary) }
 }
 
 /// Fault targets.
@@ -145,8 +144,8 @@ const FAULT_TARGETS: FaultTargets = FaultTargets {
     points: &[REQUEST, AFTER_ACQUIRE],
     ..fault_targets(&[NodeInfo {
         name: "consul",
-        count: NodeCount::These(5),
-        meaning: "a Consul server; `consul_servers` sets the number (default 3)",
+        count: NodeCount::Fixed(5),
+        description: "a Consul server; `consul_servers` sets the number (default 3)",
         has_disk: true,
     }])
 };

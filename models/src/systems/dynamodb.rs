@@ -63,7 +63,7 @@ const FSYNC: Setting = Setting::duration(
 
 const FAMILY: Family = Family {
     name: "dynamodb",
-    aims: &table::FAULT_TARGETS,
+    fault_targets: &table::FAULT_TARGETS,
     settings: &[SKIP_BLOCKING_WAIT, ADDITIONAL_WAIT, FSYNC, REQUEST_TIMEOUT, RESENDS],
     run: run_with::<DynamoDb>,
 };

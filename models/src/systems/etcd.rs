@@ -28,7 +28,7 @@ use fencepost_sim::{FaultEvent, Node, World};
 
 pub use client::EtcdLock;
 
-use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
+use crate::base::fault_targets::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, LockInfo, Service, lease_declaration};
 use crate::client::profile::{Lifetime, Profile, ProofTerms};
@@ -50,13 +50,13 @@ const ELECTION: Duration = Duration::from_secs(1);
 /// etcd's Raft configuration. One tick is `--heartbeat-interval`.
 pub(crate) const RULES: Config = Config {
     tick: Duration::from_millis(100),
-    heartbeat: 1,
-    election: 10,
-    spread: 9,
-    quorum: Some(10),
+    heartbeat_tick: 1,
+    election_tick: 10,
+    election_jitter: 9,
+    check_quorum: Some(10),
     pre_vote: true,
     lease_reads: false,
-    keeps_links: false,
+    watch_leader: false,
     batch: 64,
     snapshot_every: 10_000,
     flaw: None,
@@ -95,7 +95,7 @@ pub(crate) const ADVICE: &[Advice] = &[
 
 const FAMILY: Family = Family {
     name: "etcd",
-    aims: &FAULT_TARGETS,
+    fault_targets: &FAULT_TARGETS,
     settings: &[COUNT, FSYNC, BATCH, RELEASE],
     run: run_with::<Etcd>,
 };
@@ -134,8 +134,8 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
 /// Fault targets.
 const FAULT_TARGETS: FaultTargets = fault_targets(&[NodeInfo {
     name: "etcd",
-    count: NodeCount::These(5),
-    meaning: "an etcd server; `etcd_servers` sets the number (default 3)",
+    count: NodeCount::Fixed(5),
+    description: "an etcd server; `etcd_servers` sets the number (default 3)",
     has_disk: true,
 }]);
 

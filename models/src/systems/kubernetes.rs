@@ -20,7 +20,7 @@ use fencepost_sim::{FaultEvent, Node, World};
 
 pub use client::LeaseLock;
 
-use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
+use crate::base::fault_targets::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
 use crate::client::lock::{ClientMisuse, Family, LockInfo, Service, lease_declaration};
 use crate::client::profile::{Lifetime, Profile, ProofTerms};
@@ -38,7 +38,7 @@ const FSYNC: Setting = Setting::fsync("kubernetes_fsync", "fsync latency of the 
 
 const FAMILY: Family = Family {
     name: "kubernetes",
-    aims: &FAULT_TARGETS,
+    fault_targets: &FAULT_TARGETS,
     settings: &[FSYNC, OWNER_SCOPE],
     run: run_with::<Kubernetes>,
 };
@@ -87,15 +87,15 @@ pub(crate) fn renew_deadline(config: &RunConfig) -> Duration {
 
 /// Builds a variant. The check is a timer, because `OnStoppedLeading` is called asynchronously during the
 /// work.
-const fn election(name: &'static str, summary: &'static str, slip: Option<ClientMisuse>) -> LockInfo {
-    LockInfo { check: CheckDepth::Timer, slip, ..LockInfo::new(&FAMILY, name, summary) }
+const fn election(name: &'static str, summary: &'static str, misuse: Option<ClientMisuse>) -> LockInfo {
+    LockInfo { check: CheckDepth::Timer, misuse, ..LockInfo::new(&FAMILY, name, summary) }
 }
 
 /// Fault targets.
 const FAULT_TARGETS: FaultTargets = fault_targets(&[NodeInfo {
     name: "control-plane",
-    count: NodeCount::These(3),
-    meaning: "a Kubernetes API server with its etcd member",
+    count: NodeCount::Fixed(3),
+    description: "a Kubernetes API server with its etcd member",
     has_disk: true,
 }]);
 

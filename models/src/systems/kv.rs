@@ -49,8 +49,12 @@ struct KvService<L> {
 }
 
 impl<L: KvLock> KvService<L> {
-    const FAMILY: Family =
-        Family { name: L::NAME, aims: &server::FAULT_TARGETS, settings: L::SETTINGS, run: run_with::<Self> };
+    const FAMILY: Family = Family {
+        name: L::NAME,
+        fault_targets: &server::FAULT_TARGETS,
+        settings: L::SETTINGS,
+        run: run_with::<Self>,
+    };
 
     fn token_origin(config: &RunConfig) -> TokenOrigin {
         match L::OWN_TOKEN {

@@ -34,7 +34,7 @@ use super::postgres::engine::{
 use super::postgres::{
     KeptLock, LeaseLock, PROBING, Postgres, PostgresLock, RETRANSMISSION_TIMEOUT, ROW_LOCKED,
 };
-use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, SERVERS};
+use crate::base::fault_targets::{FaultTargets, NodeCount, NodeInfo, SERVERS};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, Service};
 use crate::harness::advice::{ANY, Advice, Hazard};
@@ -123,13 +123,13 @@ pub(crate) const ADVICE: &[Advice] = &[
 
 const FAMILY: Family = Family {
     name: "mysql",
-    aims: &FaultTargets {
+    fault_targets: &FaultTargets {
         all: Some(SERVERS),
         points: &[ROW_LOCKED],
         ..FaultTargets::server(&[NodeInfo {
             name: "mysql",
             count: NodeCount::One,
-            meaning: "the database server",
+            description: "the database server",
             has_disk: true,
         }])
     },
@@ -175,7 +175,7 @@ fn plan(config: &RunConfig) -> Plan {
 
 fn client(node: &Node, endpoint: &Endpoint, lock: LockId, config: &RunConfig) -> PostgresLock {
     match algorithm(config.lock) {
-        Algorithm::Named(steps) | Algorithm::Row(steps) => PostgresLock::Kept(KeptLock::new(
+        Algorithm::Named(steps) | Algorithm::Row(steps) => PostgresLock::ServerManaged(KeptLock::new(
             node,
             endpoint,
             lock,

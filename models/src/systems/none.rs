@@ -5,7 +5,7 @@ use std::rc::Rc;
 use fencepost_checker::history::{self, CheckDepth, Decider, LockId, TokenOrigin};
 use fencepost_sim::{FaultEvent, Node, World};
 
-use crate::base::aims::FaultTargets;
+use crate::base::fault_targets::FaultTargets;
 use crate::base::rpc::NoReply;
 use crate::client::lock::{
     DataPlacement, Family, Grant, Lock, LockInfo, NotGranted, Renewed, RequestContext, Service,
@@ -18,7 +18,7 @@ use crate::resources::access::OwnConnection;
 
 /// A family without servers, settings or fault targets.
 const FAMILY: Family =
-    Family { name: "none", aims: &FaultTargets::NOTHING, settings: &[], run: run_with::<NoService> };
+    Family { name: "none", fault_targets: &FaultTargets::NOTHING, settings: &[], run: run_with::<NoService> };
 
 /// The baseline.
 pub const LOCKS: &[LockInfo] = &[LockInfo {
@@ -28,8 +28,8 @@ pub const LOCKS: &[LockInfo] = &[LockInfo {
     tokens: false,
     check: CheckDepth::None,
     renews: false,
-    slip: None,
-    data: DataPlacement::Elsewhere,
+    misuse: None,
+    data: DataPlacement::Separate,
 }];
 
 /// Returns the profile of one of the [`LOCKS`].
@@ -75,7 +75,7 @@ impl Service for NoService {
 }
 
 impl Lock for NoLock {
-    type Way = OwnConnection;
+    type Access = OwnConnection;
 
     fn for_lock(&self, _: LockId) -> Self {
         self.clone()
@@ -94,7 +94,7 @@ impl Lock for NoLock {
             sent_ns: self.node.monotonic_ns(),
             attempts: 0,
             decided_by: Decider::Client,
-            way: OwnConnection,
+            access: OwnConnection,
         })
     }
 

@@ -44,7 +44,7 @@ pub use client::{KeptLock, LeaseLock, PostgresLock, PostgresWay};
 pub use error::SqlError;
 pub use value::Value;
 
-use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, Point, SERVERS};
+use crate::base::fault_targets::{FaultTargets, NodeCount, NodeInfo, Point, SERVERS};
 use crate::base::rpc::Traced;
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, LockInfo, Service};
@@ -175,7 +175,7 @@ pub(crate) const ADVICE: &[Advice] = &[
 
 const FAMILY: Family = Family {
     name: "postgres",
-    aims: &FAULT_TARGETS,
+    fault_targets: &FAULT_TARGETS,
     settings: &[
         IDLE,
         KEEPALIVE,
@@ -199,11 +199,16 @@ const FAULT_TARGETS: FaultTargets = FaultTargets {
     all: Some(SERVERS),
     points: &[ROW_LOCKED],
     ..FaultTargets::server(&[
-        NodeInfo { name: "postgres", count: NodeCount::One, meaning: "the database server", has_disk: true },
+        NodeInfo {
+            name: "postgres",
+            count: NodeCount::One,
+            description: "the database server",
+            has_disk: true,
+        },
         NodeInfo {
             name: POOLER,
             count: NodeCount::One,
-            meaning: "the connection pooler, for locks that use one",
+            description: "the connection pooler, for locks that use one",
             has_disk: false,
         },
     ])
@@ -212,8 +217,8 @@ const FAULT_TARGETS: FaultTargets = FaultTargets {
 /// The point at which pausing a lease client blocks all others.
 pub(crate) const ROW_LOCKED: Point = Point {
     name: "row-locked",
-    meaning: "in a client acquiring a lease, after it locks the row and before it updates it",
-    by: "waiter",
+    description: "in a client acquiring a lease, after it locks the row and before it updates it",
+    role: "waiter",
 };
 
 /// The lock tables. Each has one row per lock.

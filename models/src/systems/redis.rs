@@ -45,7 +45,7 @@ pub use command::{Command, Copies, RedisError, Reentrance, Reply, Script, Text};
 pub use keyspace::{Change, Deletion, Keyspace};
 pub use replicated::{LOCKS as SENTINEL_LOCKS, RedisSentinel};
 
-use crate::base::aims::{AFTER_ACQUIRE, FaultTargets, NodeCount, NodeInfo, PRIMARY, Point, SERVERS};
+use crate::base::fault_targets::{AFTER_ACQUIRE, FaultTargets, NodeCount, NodeInfo, PRIMARY, Point, SERVERS};
 use crate::base::setting::{Setting, settings};
 use crate::client::lock::{Family, LockInfo, Service, lease_declaration};
 use crate::harness::advice::Advice;
@@ -66,7 +66,8 @@ use server::Server;
 /// The service name that clients connect to.
 const SERVICE: &str = "redis";
 
-const FAMILY: Family = Family { name: "redis", aims: &AIMS, settings: SETTINGS, run: run_with::<Redis> };
+const FAMILY: Family =
+    Family { name: "redis", fault_targets: &FAULT_TARGETS, settings: SETTINGS, run: run_with::<Redis> };
 
 const SETTINGS: &[Setting] = settings![persistence::SETTINGS, memory::SETTINGS, requests::SETTINGS];
 
@@ -85,20 +86,33 @@ pub(crate) const ADVICE: &[&[Advice]] = &[
 pub const LOCKS: &[LockInfo] = &variants::infos();
 
 /// The fault targets of a single Redis server.
-pub const AIMS: FaultTargets = FaultTargets {
-    nodes: &[NodeInfo { name: "redis", count: NodeCount::One, meaning: "the lock server", has_disk: true }],
+pub const FAULT_TARGETS: FaultTargets = FaultTargets {
+    nodes: &[NodeInfo {
+        name: "redis",
+        count: NodeCount::One,
+        description: "the lock server",
+        has_disk: true,
+    }],
     all: Some(SERVERS),
     roles: &[PRIMARY],
     points: &[
         COMMAND,
-        Point { name: "before-acquire", meaning: "before the client sends an acquire request", by: "waiter" },
+        Point {
+            name: "before-acquire",
+            description: "before the client sends an acquire request",
+            role: "waiter",
+        },
         AFTER_ACQUIRE,
-        Point { name: "before-renew", meaning: "before the client sends a renewal request", by: "holder" },
+        Point {
+            name: "before-renew",
+            description: "before the client sends a renewal request",
+            role: "holder",
+        },
     ],
     events: &[],
 };
 const COMMAND: Point =
-    Point { name: "command", meaning: "in a lock server, before it executes a command", by: "server" };
+    Point { name: "command", description: "in a lock server, before it executes a command", role: "server" };
 
 /// A Redis server.
 #[derive(Debug)]

@@ -32,10 +32,9 @@ use fencepost_sim::{FaultEvent, Node, World};
 pub use client::ZooKeeperLock;
 pub use variants::LOCKS;
 
-use crate::base::aims::{FaultTargets, NodeCount, NodeInfo};
+use crate::base::fault_targets::{FaultTargets, NodeCount, NodeInfo};
 use crate::base::setting::Setting;
-use crate::client::lock::LockInfo;
-use crate::client::lock::{Family, Service, lease_declaration};
+use crate::client::lock::{Family, LockInfo, Service, lease_declaration};
 use crate::client::profile::{Lifetime, Profile, ProofTerms};
 use crate::consensus::DiskWait;
 use crate::consensus::raft::Config;
@@ -57,13 +56,13 @@ const SESSION_TIMEOUTS: (Duration, Duration) = (TICK.saturating_mul(2), TICK.sat
 /// Peers time out after `syncLimit`, which is 5 × `tickTime`. The leader sends two heartbeats per `tickTime`.
 const RULES: Config = Config {
     tick: Duration::from_millis(100),
-    heartbeat: 10,
-    election: 100,
-    spread: 10,
-    quorum: Some(100),
+    heartbeat_tick: 10,
+    election_tick: 100,
+    election_jitter: 10,
+    check_quorum: Some(100),
     pre_vote: true,
     lease_reads: false,
-    keeps_links: true,
+    watch_leader: true,
     batch: 64,
     snapshot_every: 100_000,
     flaw: None,
@@ -72,8 +71,12 @@ const RULES: Config = Config {
 const COUNT: Setting = Setting::count("zookeeper_servers", 3, (1, 5), "number of ZooKeeper servers");
 const FSYNC: Setting = Setting::fsync("zookeeper_fsync", "fsync latency of a ZooKeeper server");
 
-const FAMILY: Family =
-    Family { name: "zookeeper", aims: &FAULT_TARGETS, settings: &[COUNT, FSYNC], run: run_with::<ZooKeeper> };
+const FAMILY: Family = Family {
+    name: "zookeeper",
+    fault_targets: &FAULT_TARGETS,
+    settings: &[COUNT, FSYNC],
+    run: run_with::<ZooKeeper>,
+};
 
 /// Returns the profile of one of the [`LOCKS`].
 pub(crate) fn profile(lock: &LockInfo) -> Profile {
@@ -95,8 +98,8 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
 /// Fault targets.
 const FAULT_TARGETS: FaultTargets = fault_targets(&[NodeInfo {
     name: "zookeeper",
-    count: NodeCount::These(5),
-    meaning: "a ZooKeeper server; `zookeeper_servers` sets the number (default 3)",
+    count: NodeCount::Fixed(5),
+    description: "a ZooKeeper server; `zookeeper_servers` sets the number (default 3)",
     has_disk: true,
 }]);
 

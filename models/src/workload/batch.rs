@@ -10,8 +10,8 @@ use super::{Harm, Pace, Words, WorkloadInfo};
 pub(super) const BATCH: WorkloadInfo = WorkloadInfo {
     name: "batch",
     summary: "lock the next account in a list, work, charge, release: an overlap duplicates work",
-    harm: Harm::DoubleDebits,
-    pace: Pace::FromAList,
+    anomaly: Harm::DoubleDebits,
+    pace: Pace::Batch,
     shares_jobs: true,
     calls_downstream: false,
     // Tokens of different locks are not comparable, and every account changes the ledger's version.
@@ -21,7 +21,7 @@ pub(super) const BATCH: WorkloadInfo = WorkloadInfo {
         act: "charge",
         done: "invoiced",
         task: ["works through a list of accounts", "work through one list of accounts"],
-        way: "Each takes the next account, checks in the {ledger} whether it is invoiced, prepares the \
+        procedure: "Each takes the next account, checks in the {ledger} whether it is invoiced, prepares the \
               invoice, and charges it. If two take the same account, the work is done twice.",
     },
     steps: &Invoice,

@@ -10,8 +10,8 @@ use crate::client::ledger::LedgerQuery;
 pub(super) const INVOICE: WorkloadInfo = WorkloadInfo {
     name: "invoice",
     summary: "lock, check if charged, slow call, charge, release: an overlap charges twice",
-    harm: Harm::DoubleDebits,
-    pace: Pace::OneAfterTheOther,
+    anomaly: Harm::DoubleDebits,
+    pace: Pace::Sequential,
     shares_jobs: true,
     calls_downstream: true,
     supports: |_| true,
@@ -20,7 +20,7 @@ pub(super) const INVOICE: WorkloadInfo = WorkloadInfo {
         act: "charge",
         done: "charged",
         task: ["processes a list of invoices", "process the same invoices"],
-        way: "Each checks in the {ledger} whether an invoice is charged, calls a slow service, and charges \
+        procedure: "Each checks in the {ledger} whether an invoice is charged, calls a slow service, and charges \
               it. If two do that at once, the invoice is charged twice.",
     },
     steps: &Invoice,

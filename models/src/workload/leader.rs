@@ -9,8 +9,8 @@ use super::{Harm, Pace, Words, WorkloadInfo};
 pub(super) const LEADER: WorkloadInfo = WorkloadInfo {
     name: "leader",
     summary: "keep the lock and run all tasks while the others stand by: two leaders charge twice",
-    harm: Harm::DoubleDebits,
-    pace: Pace::OneAfterTheOther,
+    anomaly: Harm::DoubleDebits,
+    pace: Pace::Sequential,
     shares_jobs: true,
     calls_downstream: false,
     supports: |_| true,
@@ -22,7 +22,7 @@ pub(super) const LEADER: WorkloadInfo = WorkloadInfo {
             "works through a queue of tasks as its leader",
             "elect a leader to work through a queue of tasks",
         ],
-        way: "The leader checks in the {ledger} whether the next task is done, works, and charges for it. If two \
+        procedure: "The leader checks in the {ledger} whether the next task is done, works, and charges for it. If two \
               lead at once, a task is charged twice.",
     },
     steps: &Invoice,

@@ -10,8 +10,8 @@ use crate::client::ledger::LedgerQuery;
 pub(super) const LEDGER: WorkloadInfo = WorkloadInfo {
     name: "ledger",
     summary: "lock, read, work, write the new record, release: an overlap loses debits",
-    harm: Harm::LostDebits,
-    pace: Pace::OneAfterTheOther,
+    anomaly: Harm::LostDebits,
+    pace: Pace::Sequential,
     shares_jobs: false,
     calls_downstream: false,
     // Idempotency keys identify charges, and this workload writes whole records.
@@ -21,7 +21,7 @@ pub(super) const LEDGER: WorkloadInfo = WorkloadInfo {
         act: "write",
         done: "done",
         task: ["records debits in one {ledger}", "record debits in one {ledger}"],
-        way: "Each reads the record, works, and writes the whole record back with its debit added. If two do \
+        procedure: "Each reads the record, works, and writes the whole record back with its debit added. If two do \
               that at once, the second write overwrites the first.",
     },
     steps: &Ledger,

@@ -13,8 +13,8 @@ use crate::client::ledger::LedgerQuery;
 pub(super) const TICK: WorkloadInfo = WorkloadInfo {
     name: "tick",
     summary: "try the lock once per tick, run the task, charge, release: a duplicate run charges twice",
-    harm: Harm::DoubleDebits,
-    pace: Pace::AtEachTick,
+    anomaly: Harm::DoubleDebits,
+    pace: Pace::Scheduled,
     shares_jobs: true,
     calls_downstream: false,
     // The excluded fences depend on a preceding read, and this task does not read.
@@ -24,7 +24,7 @@ pub(super) const TICK: WorkloadInfo = WorkloadInfo {
         act: "charge",
         done: "run",
         task: ["runs a task at each tick of its clock", "run one task at each tick of their clocks"],
-        way: "Each tries the lock once. The winner runs the task and charges for it, and the others skip \
+        procedure: "Each tries the lock once. The winner runs the task and charges for it, and the others skip \
               that tick. If two run the same tick, it is charged twice.",
     },
     steps: &Tick,

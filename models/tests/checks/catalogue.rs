@@ -1,6 +1,6 @@
 //! Registration of custom locks. The registry is process-wide, so each test uses its own names.
 
-use fencepost_models::base::aims::FaultTargets;
+use fencepost_models::base::fault_targets::FaultTargets;
 use fencepost_models::base::setting::Setting;
 use fencepost_models::catalogue::{self, Catalogue, CatalogueError, LOCKS};
 use fencepost_models::client::lock::{Family, LockInfo};
@@ -11,7 +11,7 @@ use fencepost_models::systems::redis::Redis;
 fn lock(name: &'static str, family: &'static str, settings: &[Setting]) -> LockInfo {
     let family = Family {
         name: family,
-        aims: &FaultTargets::NOTHING,
+        fault_targets: &FaultTargets::NOTHING,
         settings: settings.to_vec().leak(),
         run: run_with::<NoService>,
     };

@@ -20,9 +20,9 @@ fn config(lock: &str, workload: &str, work_s: u64, faults: Vec<Fault>) -> RunCon
     RunConfig { clients: 2, jobs: 1, work: work..=work, lease, retry: retry..=retry, faults, ..base }
 }
 
-fn fault(what: FaultKind, target: &str, at_s: i64, lasts_s: Option<i64>) -> Fault {
-    let lasts_ns = lasts_s.map(|seconds| seconds * SECOND);
-    Fault { what, target: role(target), when: after_first_grant(at_s * SECOND), lasts_ns }
+fn fault(kind: FaultKind, target: &str, at_s: i64, lasts_s: Option<i64>) -> Fault {
+    let duration_ns = lasts_s.map(|seconds| seconds * SECOND);
+    Fault { kind, target: role(target), trigger: after_first_grant(at_s * SECOND), duration_ns }
 }
 
 /// Holds back the first response to a heartbeat.
@@ -99,7 +99,7 @@ fn no_fault_of_the_service_loses_an_item() {
         fault(FaultKind::PowerOff, "server", 6, Some(2)),
     ];
     let (output, analysis) = analysed(&config("dynamodb", "ledger", 30, faults));
-    assert_eq!(output.struck, [false, true, true], "the endpoint has no disk");
+    assert_eq!(output.faults_fired, [false, true, true], "the endpoint has no disk");
     assert_eq!(times_s(&output, |event| matches!(event, Event::Grant(_))), [1, 31]);
     assert!(analysis.findings.is_empty() && analysis.counts.jobs_finished == 2);
 }

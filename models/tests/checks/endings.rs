@@ -17,8 +17,8 @@ fn config(lock: &str, workload: &str) -> RunConfig {
 }
 
 /// Takes a node down shortly after the first grant.
-fn without(config: RunConfig, name: &str, what: FaultKind, lasts_ns: Option<i64>) -> RunConfig {
-    let fault = Fault { what, target: node(name), when: after_first_grant(SECOND / 10), lasts_ns };
+fn without(config: RunConfig, name: &str, kind: FaultKind, duration_ns: Option<i64>) -> RunConfig {
+    let fault = Fault { kind, target: node(name), trigger: after_first_grant(SECOND / 10), duration_ns };
     RunConfig { faults: vec![fault], ..config }
 }
 

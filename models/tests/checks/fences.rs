@@ -49,21 +49,21 @@ fn write_rejects_stale_writes_and_ignores_reads() {
     send(&mut ledger, read(9));
     assert_eq!(send(&mut ledger, write(2, 0)).1, Response::Done);
     assert_eq!(send(&mut ledger, write(2, 1)).1, Response::Done, "the same holder may write again");
-    assert_eq!(send(&mut ledger, write(1, 2)).1, Response::Refused(RefuseReason::StaleToken));
+    assert_eq!(send(&mut ledger, write(1, 2)).1, Response::Rejected(RefuseReason::StaleToken));
     let mut tokenless = write(0, 2);
     if let Request::Write { token, .. } = &mut tokenless {
         *token = None;
     }
-    assert_eq!(send(&mut ledger, tokenless).1, Response::Refused(RefuseReason::NoToken));
+    assert_eq!(send(&mut ledger, tokenless).1, Response::Rejected(RefuseReason::NoToken));
 }
 
 #[test]
 fn read_write_rejects_tokens_below_the_highest_read() {
     let mut ledger = ledger(FenceMode::ReadWrite);
     assert!(matches!(send(&mut ledger, read(2)).1, Response::Record(_)));
-    assert_eq!(send(&mut ledger, write(1, 0)).1, Response::Refused(RefuseReason::StaleToken));
+    assert_eq!(send(&mut ledger, write(1, 0)).1, Response::Rejected(RefuseReason::StaleToken));
     let stale_read = send(&mut ledger, read(1)).1;
-    assert_eq!(stale_read, Response::Refused(RefuseReason::StaleToken));
+    assert_eq!(stale_read, Response::Rejected(RefuseReason::StaleToken));
     assert_eq!(send(&mut ledger, write(2, 0)).1, Response::Done);
 }
 
@@ -76,7 +76,7 @@ fn read_write_rejects_a_superseded_request_with_the_same_token() {
         other => other,
     };
     for (mode, late) in [
-        (FenceMode::ReadWrite, Response::Refused(RefuseReason::Overtaken)),
+        (FenceMode::ReadWrite, Response::Rejected(RefuseReason::Overtaken)),
         (FenceMode::ReadWriteUnnumbered, Response::Done),
     ] {
         let mut ledger = ledger(mode);
@@ -96,7 +96,7 @@ fn read_write_rejects_a_superseded_request_with_the_same_token() {
 fn fencing_one_of_two_resources_leaves_the_other_unprotected() {
     let (mut claimed, mut forgotten) = (ledger(FenceMode::ReadWrite), ledger(FenceMode::ReadWrite));
     assert!(matches!(send(&mut claimed, read(34)).1, Response::Record(_)));
-    assert_eq!(send(&mut claimed, write(33, 0)).1, Response::Refused(RefuseReason::StaleToken));
+    assert_eq!(send(&mut claimed, write(33, 0)).1, Response::Rejected(RefuseReason::StaleToken));
     assert_eq!(send(&mut forgotten, write(33, 0)).1, Response::Done);
 }
 
@@ -109,7 +109,7 @@ fn a_non_atomic_token_check_admits_a_stale_write() {
     assert!(check_passed && send(&mut ledger_without, write(33, 1)).1 == Response::Done);
     let mut in_one_step = ledger(FenceMode::Write);
     assert_eq!(send(&mut in_one_step, write(34, 0)).1, Response::Done);
-    assert_eq!(send(&mut in_one_step, write(33, 1)).1, Response::Refused(RefuseReason::StaleToken));
+    assert_eq!(send(&mut in_one_step, write(33, 1)).1, Response::Rejected(RefuseReason::StaleToken));
 }
 
 #[test]
@@ -120,14 +120,14 @@ fn only_read_write_rejects_a_stale_reader() {
         send(&mut ledger, read(33)).1
     };
     assert!(matches!(stale_read(FenceMode::Write), Response::Record(_)));
-    assert_eq!(stale_read(FenceMode::ReadWrite), Response::Refused(RefuseReason::StaleToken));
+    assert_eq!(stale_read(FenceMode::ReadWrite), Response::Rejected(RefuseReason::StaleToken));
 }
 
 #[test]
 fn cas_rejects_a_version_mismatch() {
     let mut ledger = ledger(FenceMode::Cas);
     assert_eq!(send(&mut ledger, write(1, 0)).1, Response::Done);
-    assert_eq!(send(&mut ledger, write(9, 0)).1, Response::Refused(RefuseReason::VersionMismatch));
+    assert_eq!(send(&mut ledger, write(9, 0)).1, Response::Rejected(RefuseReason::VersionMismatch));
     assert_eq!(send(&mut ledger, write(1, 1)).1, Response::Done);
 }
 
@@ -141,7 +141,7 @@ fn idempotency_charges_an_invoice_once() {
         key: Some(key),
     };
     assert_eq!(send(&mut ledger, charge(7)).1, Response::Done);
-    assert_eq!(send(&mut ledger, charge(7)).1, Response::Refused(RefuseReason::DuplicateKey));
+    assert_eq!(send(&mut ledger, charge(7)).1, Response::Rejected(RefuseReason::DuplicateKey));
     assert_eq!(send(&mut ledger, charge(8)).1, Response::Done);
     let question = Request::Charged { token: None, serial: 0, invoice: JobId(7) };
     let Response::Charged(found) = send(&mut ledger, question).1 else {

@@ -138,7 +138,7 @@ fn check(config: &RunConfig) -> Analysis {
 }
 
 fn over_seeds(config: RunConfig) -> Vec<Analysis> {
-    assert!(run(&config).struck.iter().all(|fired| *fired));
+    assert!(run(&config).faults_fired.iter().all(|fired| *fired));
     (0..12).map(|seed| check(&RunConfig { seed, ..config.clone() })).collect()
 }
 
@@ -146,9 +146,9 @@ fn pause(point: &str) -> Fault {
     pause_at("holder", point, 15 * SECOND)
 }
 
-fn on_server(what: FaultKind, at_ms: i64, lasts_ns: Option<i64>) -> Fault {
+fn on_server(kind: FaultKind, at_ms: i64, duration_ns: Option<i64>) -> Fault {
     let target = Target::Some { role: "server".into(), share: Share::One };
-    Fault { what, target, when: at_time(at_ms * MS), lasts_ns }
+    Fault { kind, target, trigger: at_time(at_ms * MS), duration_ns }
 }
 
 #[test]
@@ -276,7 +276,7 @@ proptest! {
     fn random_faults_cause_no_false_blame(config in configs(CORRECT)) {
         prop_assert_eq!(run(&config).entries, run(&config).entries);
         let analysis = check(&config);
-        let has = |test: fn(&FaultKind) -> bool| config.faults.iter().any(|fault| test(&fault.what));
+        let has = |test: fn(&FaultKind) -> bool| config.faults.iter().any(|fault| test(&fault.kind));
         let drifts = has(|what| matches!(what, FaultKind::ClockRate { .. }));
         let steps = has(|what| matches!(what, FaultKind::ClockStep { .. }));
         let uses_timer = config.settings.choice(&VARIANT) == "timer";

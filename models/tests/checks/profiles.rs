@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
-use fencepost_models::base::aims::FaultTargets;
+use fencepost_models::base::fault_targets::FaultTargets;
 use fencepost_models::base::setting::Settings;
 use fencepost_models::catalogue::{self, Catalogue, LOCKS, WORKLOADS, behaviour};
 use fencepost_models::client::lock::{DataPlacement, Family, LockInfo};
@@ -22,14 +22,15 @@ fn built_in() -> impl Iterator<Item = &'static LockInfo> {
 }
 
 fn custom(name: &'static str) -> LockInfo {
-    let family = Family { name, aims: &FaultTargets::NOTHING, settings: &[], run: run_with::<NoService> };
+    let family =
+        Family { name, fault_targets: &FaultTargets::NOTHING, settings: &[], run: run_with::<NoService> };
     LockInfo { name, family: Box::leak(Box::new(family)), ..*catalogue::lock("none").unwrap() }
 }
 
 #[test]
 fn a_correction_keeps_the_client_and_the_deployment() {
     let rest =
-        |lock: &LockInfo| (lock.family.name, lock.check, lock.renews, lock.data == DataPlacement::Elsewhere);
+        |lock: &LockInfo| (lock.family.name, lock.check, lock.renews, lock.data == DataPlacement::Separate);
     for lock in built_in() {
         let Some(name) = lock.profile().corrected else { continue };
         let corrected = catalogue::lock(name).expect(name);
@@ -113,7 +114,7 @@ fn run_a_literal() {
         amount: 1,
         balance: 1,
         limit: secs(60),
-        turn: None,
+        reseed: None,
         faults: Vec::new(),
         settings: Settings::default(),
         make_fence: fence::fence,

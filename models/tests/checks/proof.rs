@@ -53,10 +53,10 @@ fn design(lock: &str, fence: FenceMode) -> RunConfig {
 /// Returns the distinct contradictions in runs in which the server restarts during the first grant.
 fn contradictions(config: &RunConfig, declared: Facts) -> Vec<String> {
     let restart = Fault {
-        what: FaultKind::Kill,
+        kind: FaultKind::Kill,
         target: Target::Role("server".to_owned()),
-        when: Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: 100_000_000 },
-        lasts_ns: Some(100_000_000),
+        trigger: Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: 100_000_000 },
+        duration_ns: Some(100_000_000),
     };
     let mut found = Vec::from_iter((0..20).filter_map(|seed| {
         let limit = Duration::from_secs(100);

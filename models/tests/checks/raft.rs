@@ -18,13 +18,13 @@ const MS: i64 = 1_000_000;
 
 const RULES: Config = Config {
     tick: Duration::from_millis(100),
-    heartbeat: 1,
-    election: 10,
-    spread: 9,
-    quorum: Some(10),
+    heartbeat_tick: 1,
+    election_tick: 10,
+    election_jitter: 9,
+    check_quorum: Some(10),
     pre_vote: true,
     lease_reads: false,
-    keeps_links: false,
+    watch_leader: false,
     batch: 64,
     snapshot_every: 50,
     flaw: None,
@@ -83,7 +83,7 @@ fn talk(seed: u64, members: usize, rules: Config, faults: &[Fault], trusts_disks
         probe.sleep(Duration::from_secs(10)).await;
     });
     world.run(Duration::from_secs(60));
-    let breaches = group.breaches();
+    let breaches = group.violations();
     drop(world);
     GroupRun { notes: Rc::into_inner(notes).unwrap().into_inner(), breaches }
 }
@@ -117,7 +117,7 @@ async fn listen(node: Node, member: Rc<Member<Words>>, notes: Rc<RefCell<Notes>>
     loop {
         node.idle(Duration::from_millis(250)).await;
         let before = notes.borrow().confirmed.clone();
-        if node.timeout(Duration::from_secs(7), member.catch_up()).await.is_ok() {
+        if node.timeout(Duration::from_secs(7), member.read_index()).await.is_ok() {
             let heard: BTreeSet<u64> = member.state().0.iter().copied().collect();
             let mut notes = notes.borrow_mut();
             notes.stale += u32::from(!before.is_subset(&heard));
@@ -150,11 +150,11 @@ fn faults() -> impl Strategy<Value = Vec<Fault>> {
     let all_members = Target::Some { role: "member".to_owned(), share: Share::All };
     let split = shapes.prop_map(move |shape| (FaultKind::Partition { shape }, all_members.clone()));
     let hit = prop_oneof![4 => (alone, member), 1 => split];
-    let fault = (hit, 0_i64..40_000, 1_i64..10_000).prop_map(|((what, target), at_ms, ms)| Fault {
-        what,
+    let fault = (hit, 0_i64..40_000, 1_i64..10_000).prop_map(|((kind, target), at_ms, ms)| Fault {
+        kind,
         target,
-        when: Trigger::Time { ns: at_ms * MS },
-        lasts_ns: Some(ms * MS),
+        trigger: Trigger::Time { ns: at_ms * MS },
+        duration_ns: Some(ms * MS),
     });
     prop::collection::vec(fault, 1..8)
 }
@@ -166,7 +166,7 @@ proptest! {
     fn honest_disks_keep_all_invariants(
         seed in 0_u64..1_000_000, members in select(vec![3_usize, 5]), pre_vote: bool, quorum: bool, faults in faults(),
     ) {
-        let rules = Config { pre_vote, quorum: quorum.then_some(10), ..RULES };
+        let rules = Config { pre_vote, check_quorum: quorum.then_some(10), ..RULES };
         let GroupRun { notes, .. } = talk(seed, members, rules, &faults, true);
         prop_assert!(notes.confirmed.len() > 20, "they get on: {}", notes.confirmed.len());
         prop_assert_eq!(notes.stale, 0, "a read shows all that was done before it");
@@ -186,7 +186,7 @@ fn bad_luck(seed: u64) -> Vec<Fault> {
     let mut faults = Vec::new();
     let mut at_ms = 1_000;
     while at_ms < 45_000 {
-        let what = match stream.between(0, 3) {
+        let kind = match stream.between(0, 3) {
             0 => FaultKind::Isolate,
             1 => FaultKind::SlowDisk { by_ns: 300 * MS },
             _ => FaultKind::PowerOff,
@@ -194,8 +194,8 @@ fn bad_luck(seed: u64) -> Vec<Fault> {
         let share = if stream.between(0, 3) == 0 { Share::All } else { Share::One };
         let target = Target::Some { role: "member".to_owned(), share };
         let lasts_ms = stream.between(100, 2_500) as i64;
-        let when = Trigger::Time { ns: at_ms * MS };
-        faults.push(Fault { what, target, when, lasts_ns: Some(lasts_ms * MS) });
+        let trigger = Trigger::Time { ns: at_ms * MS };
+        faults.push(Fault { kind, target, trigger, duration_ns: Some(lasts_ms * MS) });
         at_ms += stream.between(200, 3_000) as i64;
     }
     faults
@@ -230,10 +230,10 @@ fn each_flaw_violates_a_related_invariant() {
 #[test]
 fn a_lying_fsync_loses_committed_entries() {
     let lies = Fault {
-        what: FaultKind::LyingFsync,
+        kind: FaultKind::LyingFsync,
         target: Target::Some { role: "member".to_owned(), share: Share::Majority },
-        when: Trigger::Time { ns: 500 * MS },
-        lasts_ns: None,
+        trigger: Trigger::Time { ns: 500 * MS },
+        duration_ns: None,
     };
     let found = first_breach(RULES, &[lies]);
     use Invariant::*;

@@ -26,8 +26,8 @@ fn with(config: RunConfig, fault: Fault) -> (RunOutput, Analysis) {
 }
 
 /// Creates a fault that fires at the second grant, when the holder has started to work.
-fn at_second_grant(what: FaultKind, target: &str, lasts_ns: Option<i64>) -> Fault {
-    Fault { what, target: node(target), when: after_event("grant", 2, SECOND / 4), lasts_ns }
+fn at_second_grant(kind: FaultKind, target: &str, duration_ns: Option<i64>) -> Fault {
+    Fault { kind, target: node(target), trigger: after_event("grant", 2, SECOND / 4), duration_ns }
 }
 
 fn ends(entries: &[Entry]) -> Vec<(u64, EndCause)> {

@@ -26,8 +26,13 @@ pub fn config(lock: &str, seed: u64, work: Duration, settings: &[(&str, i64)]) -
     config
 }
 
-pub fn fault(what: FaultKind, target: &str, at_ms: i64, lasts_ms: Option<i64>) -> Fault {
-    Fault { what, target: node(target), when: at_time(at_ms * MS), lasts_ns: lasts_ms.map(|ms| ms * MS) }
+pub fn fault(kind: FaultKind, target: &str, at_ms: i64, lasts_ms: Option<i64>) -> Fault {
+    Fault {
+        kind,
+        target: node(target),
+        trigger: at_time(at_ms * MS),
+        duration_ns: lasts_ms.map(|ms| ms * MS),
+    }
 }
 
 fn all_replicas(fault: Fault) -> Fault {

@@ -43,7 +43,7 @@ fn every_family_that_can_hold_the_data_does_so_without_the_ledger_node() {
         let faults = vec![permanent(FaultKind::Kill, node("ledger"), at_time(0))];
         let config = RunConfig { faults, ..shared(0, lock.name, "") };
         let (output, analysis) = analysed(&config);
-        let found = (analysis.counts.writes_applied, analysis.findings_total, output.struck);
+        let found = (analysis.counts.writes_applied, analysis.findings_total, output.faults_fired);
         assert_eq!(found, (config.planned_jobs(), 0, vec![false]), "{}", lock.name);
     }
 }

@@ -30,7 +30,7 @@ fn fault(what: FaultKind, target: Target, at_s: i64) -> Fault {
 fn history(lock: &str, seed: u64, (jobs, work_s): (u32, u64), faults: Vec<Fault>) -> Vec<Entry> {
     let output =
         run(&RunConfig { clients: 2, jobs, work: exactly_s(work_s), faults, ..unfenced_ledger(seed, lock) });
-    assert!(output.struck.iter().all(|struck| *struck));
+    assert!(output.faults_fired.iter().all(|struck| *struck));
     output.entries
 }
 

@@ -221,5 +221,5 @@ fn an_etag_has_the_aba_problem() {
         panic!("a record")
     };
     assert_eq!((before.balance, &before.debits), (after.balance, &after.debits), "it has the same checksum");
-    assert_eq!(send(write(before.version, 70)), Response::Refused(RefuseReason::VersionMismatch));
+    assert_eq!(send(write(before.version, 70)), Response::Rejected(RefuseReason::VersionMismatch));
 }

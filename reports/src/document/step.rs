@@ -27,12 +27,9 @@ pub enum Emphasis {
     /// The start or end of an injected fault.
     Fault,
     /// A turning point, such as a second holder.
-    #[doc(alias = "TurningPoint")]
-    Turn,
+    TurningPoint,
     /// A data anomaly: a debit is overwritten or charged twice.
-    #[doc(alias = "Anomaly")]
-    Harm,
+    Anomaly,
     /// An anomaly prevented by a fence or a lease check.
-    #[doc(alias = "Prevented")]
-    Averted,
+    Prevented,
 }

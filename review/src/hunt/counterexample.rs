@@ -89,7 +89,7 @@ impl Hunt {
         let runs: Vec<Observation> = (0..=trial.seed).filter_map(observe).collect();
         let violation = runs.last().and_then(|run| run.violation(group));
         // A fault that matters without firing in time would make the file inconclusive.
-        let fires = |index: usize| runs.iter().flat_map(|run| &run.result).any(|result| result.struck[index]);
+        let fires = |index: usize| runs.iter().flat_map(|run| &run.result).any(|result| result.fired[index]);
         let is_control = !(0..trial.faults.len()).all(fires);
         // A liveness failure in any seed would fail the file, unless the file expects it.
         let stall_in = |seed| {

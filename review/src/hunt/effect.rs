@@ -13,7 +13,7 @@ use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target};
 pub(super) fn forms(kind: &FaultKindInfo, peers: &[Target]) -> Vec<FaultKind> {
     use Action as K;
     let rate = |ppm| K::ClockRate { wall_ppm: ppm, monotonic_ppm: ppm };
-    let forms = match kind.what.map(&mut |_| 1).into() {
+    let forms = match kind.kind.map(&mut |_| 1).into() {
         K::Pause { .. } => vec![K::Pause { cause: PauseCause::Gc }],
         K::ClockStep { .. } => vec![K::ClockStep { by_ns: 1 }, K::ClockStep { by_ns: -1 }],
         K::ClockRate { .. } => vec![rate(500_000), rate(-500_000)],
@@ -36,7 +36,7 @@ pub(super) fn sized(form: &Fault, ns: i64) -> Fault {
     use Action as K;
     const SLEW_MAX: i64 = 3_600_000 * MS;
     let part = |divisor: i64| (ns / divisor).max(MS);
-    let (action, lasts_ns) = match form.what.to_action() {
+    let (action, duration_ns) = match form.kind.to_action() {
         K::System(kind) => (K::System(kind), None),
         K::ClockStep { by_ns } => (K::ClockStep { by_ns: by_ns.signum() * ns }, None),
         K::ClockSlew { at_ppm, .. } => (K::ClockSlew { by_ns: part(2).min(SLEW_MAX), at_ppm }, None),
@@ -49,13 +49,13 @@ pub(super) fn sized(form: &Fault, ns: i64) -> Fault {
         K::SlowDisk { .. } => (K::SlowDisk { by_ns: ns }, Some(ns)),
         other => (other, Some(ns)),
     };
-    Fault { what: action.into_kind(), lasts_ns, ..form.clone() }
+    Fault { kind: action.into_kind(), duration_ns, ..form.clone() }
 }
 
 /// Returns a kind's relative share of the runs. A milder or repeating version of another kind gets a small one.
 pub(super) fn weight(kind: &FaultKindInfo) -> usize {
     use Action as K;
-    match kind.what.to_action() {
+    match kind.kind.to_action() {
         K::System(_) => 4,
         K::Pause { .. } | K::HoldMessage { .. } | K::Cut { .. } => 8,
         K::Kill | K::PowerOff | K::ClockStep { .. } | K::Isolate | K::Partition { .. } => 4,

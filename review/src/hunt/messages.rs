@@ -7,7 +7,7 @@
 use fencepost_checker::history::F;
 use fencepost_input::distinct::distinct;
 use fencepost_input::quantity::{MS, SECOND, Span, nanos};
-use fencepost_models::base::aims::CLIENTS;
+use fencepost_models::base::fault_targets::CLIENTS;
 use fencepost_scenarios::definition::fault::PAUSE;
 use fencepost_scenarios::definition::fault::scene::Scene;
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
@@ -101,16 +101,16 @@ impl AtMessages {
 
 /// Returns `true` if a whole cluster loses power at a response, and the server that sent it is the last to return.
 pub(crate) fn is_blackout(faults: &[Fault]) -> bool {
-    matches!(faults, [first, second] if first.when == second.when && is_at_message(first)
-        && faults.iter().all(|fault| fault.what == FaultKind::PowerOff))
+    matches!(faults, [first, second] if first.trigger == second.trigger && is_at_message(first)
+        && faults.iter().all(|fault| fault.kind == FaultKind::PowerOff))
 }
 
 fn client() -> Target {
     Target::Role(CLIENTS.all.expect("the clients have a role").name.to_owned())
 }
 
-fn fault(what: FaultKind, target: Target, when: &Trigger, lasts_ns: i64) -> Fault {
-    Fault { what, target, when: when.clone(), lasts_ns: Some(lasts_ns) }
+fn fault(kind: FaultKind, target: Target, when: &Trigger, lasts_ns: i64) -> Fault {
+    Fault { kind, target, trigger: when.clone(), duration_ns: Some(lasts_ns) }
 }
 
 /// Returns a fault on the first holder, as it begins to work.
@@ -220,12 +220,12 @@ impl Planner<'_> {
     fn longer_cuts(&self, opening: &HuntTrial, sites: &[Site]) -> Vec<HuntTrial> {
         let Some(cut) = opening.faults.first() else { return Vec::new() };
         let is_retried = sites.iter().any(|site| site.is_retry && site.is_request);
-        if !is_retried || !matches!(cut.what, FaultKind::Cut { .. }) {
+        if !is_retried || !matches!(cut.kind, FaultKind::Cut { .. }) {
             return Vec::new();
         }
         let lasting = |retries| {
-            let lasts_ns = Some(self.sizes.past_timeout + retries * opening[Knob::Timeout].low);
-            HuntTrial { faults: vec![Fault { lasts_ns, ..cut.clone() }], ..opening.clone() }
+            let duration_ns = Some(self.sizes.past_timeout + retries * opening[Knob::Timeout].low);
+            HuntTrial { faults: vec![Fault { duration_ns, ..cut.clone() }], ..opening.clone() }
         };
         (1..RETRIES_MAX).map(lasting).collect()
     }

@@ -3,7 +3,7 @@
 use fencepost_input::nearest::did_you_mean;
 use fencepost_models::resources::ledger;
 use fencepost_scenarios::definition::fault::kinds::{self, FaultKindInfo};
-use fencepost_scenarios::definition::fault::strike::can_strike;
+use fencepost_scenarios::definition::fault::strike::can_fire;
 use fencepost_scenarios::definition::scenario::Row;
 use fencepost_sim::fault::{Fault, FaultKind, Target};
 
@@ -34,7 +34,7 @@ impl Allowance {
     }
 
     fn needed_by(kind: &FaultKindInfo) -> Option<Allowance> {
-        match kind.what {
+        match kind.kind {
             FaultKind::LyingFsync | FaultKind::FailingFsync => Some(Allowance::LyingDisks),
             FaultKind::RestoreBackup => Some(Allowance::Backups),
             _ => None,
@@ -57,12 +57,12 @@ pub(super) struct FaultModel {
 
 /// Returns the node that stores the protected data, unless the lock service does.
 pub(super) fn resource() -> Target {
-    Target::Node(ledger::AIMS.nodes[0].name.to_owned())
+    Target::Node(ledger::FAULT_TARGETS.nodes[0].name.to_owned())
 }
 
 /// Returns `false` for an operator's mistake, such as a flush, which a hunt injects only if the request names it.
 fn is_routine(kind: &FaultKindInfo) -> bool {
-    kinds::of_system(&kind.what).is_none_or(|system_fault| system_fault.is_routine)
+    kinds::of_system(&kind.kind).is_none_or(|system_fault| system_fault.is_routine)
 }
 
 impl FaultModel {
@@ -78,7 +78,8 @@ impl FaultModel {
         }
         let is_named = |kind: &FaultKindInfo| request.faults.iter().any(|name| name == kind.name);
         let is_of_lock = |kind: &FaultKindInfo| {
-            kinds::of_system(&kind.what).is_none_or(|system_fault| (system_fault.is_of)(row.lock.family.aims))
+            kinds::of_system(&kind.kind)
+                .is_none_or(|system_fault| (system_fault.is_of)(row.lock.family.fault_targets))
         };
         let is_allowed = |kind: &FaultKindInfo| match Allowance::needed_by(kind) {
             Some(allowance) => request.allow.contains(&allowance),
@@ -106,9 +107,9 @@ impl FaultModel {
 
     /// Returns `true` if a scenario's fault is within the model and can fire in the row.
     pub fn allows(&self, fault: &Fault, row: Row) -> bool {
-        self.has(kinds::of(&fault.what))
+        self.has(kinds::of(&fault.kind))
             && (self.targets_resource || fault.target != resource())
-            && can_strike(fault, row).is_ok()
+            && can_fire(fault, row).is_ok()
     }
 
     /// Describes the faults that the model leaves out.

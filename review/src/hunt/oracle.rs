@@ -116,7 +116,7 @@ impl Hunt {
     pub(super) fn screen(&self, trial: &HuntTrial, stop: Stop) -> Option<Observation> {
         let config = self.space.config(trial);
         // The data cannot change after the last write, unless a fault can reach the node that stores it.
-        let is_ledger_safe = config.data() == DataPlacement::Elsewhere && !self.model.targets_resource;
+        let is_ledger_safe = config.data() == DataPlacement::Separate && !self.model.targets_resource;
         if self.property == Property::Data && is_ledger_safe {
             let observation = self.observe_with(runner::simulate_writes, &config, stop)?;
             // A blame can depend on later events, and must agree with that of the saved scenario.
@@ -208,7 +208,7 @@ impl Hunt {
         // and was not ended early by the time limit.
         let is_decided =
             violations.iter().any(|violation| self.reports(violation)) || is_tested && !result.is_cut_off();
-        let is_judged = is_decided && result.struck.contains(&true);
+        let is_judged = is_decided && result.fired.contains(&true);
         let has_lost_lock = || Availability::of(&output.header, &output.entries, 0).locks_lost > 0;
         Ok(Some(Observation {
             violations,

@@ -83,8 +83,8 @@ impl Paths {
             let is_in_first_tenure = !has_released;
             has_released |= path.f == F::Release;
             let mut own = operations.remove(&op).unwrap_or_default();
-            let interruption = fault.filter(|fault| own.iter().any(|(trigger, _)| *trigger == fault.when));
-            path.interrupted_at = interruption.map(|fault| fault.when.clone());
+            let interruption = fault.filter(|fault| own.iter().any(|(trigger, _)| *trigger == fault.trigger));
+            path.interrupted_at = interruption.map(|fault| fault.trigger.clone());
             if path.f == F::Renew {
                 path.is_needed_renewal = trial[Knob::Work].low > trial[Knob::Lease].low;
                 path.resumes_after = std::mem::replace(&mut interrupted_renewal, interruption.cloned());

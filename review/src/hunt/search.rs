@@ -204,8 +204,8 @@ impl Coverage {
         self.runs_inherent += u64::from(observation.has_omitted);
         let Some(result) = observation.result.as_ref().filter(|_| observation.is_judged) else { return };
         self.runs_judged += 1;
-        for (fault, _) in trial.faults.iter().zip(&result.struck).filter(|(_, fired)| **fired) {
-            *self.faults_fired.entry(kinds::of(&fault.what).name.to_owned()).or_default() += 1;
+        for (fault, _) in trial.faults.iter().zip(&result.fired).filter(|(_, fired)| **fired) {
+            *self.faults_fired.entry(kinds::of(&fault.kind).name.to_owned()).or_default() += 1;
         }
     }
 }

@@ -93,7 +93,7 @@ impl Shrinker<'_> {
             for simplify in [basic, plainer, sooner, shorter, smaller] {
                 self.reduce(1, |best| {
                     // A fault must not leave the fault model. One from another scenario may already be outside it.
-                    let is_allowed = |fault: &Fault| model.has(kinds::of(&fault.what));
+                    let is_allowed = |fault: &Fault| model.has(kinds::of(&fault.kind));
                     let old = &best.faults[index];
                     let faults = simplify(old).into_iter().filter(|new| is_allowed(new) || !is_allowed(old));
                     faults.map(|fault| edited(best, |trial| trial.faults[index] = fault)).collect()
@@ -149,7 +149,7 @@ fn occurrence(trigger: &mut Trigger) -> Option<&mut i64> {
 fn earlier(trial: &HuntTrial) -> Option<HuntTrial> {
     let mut trial = trial.clone();
     let all: Vec<&mut i64> =
-        trial.faults.iter_mut().filter_map(|fault| occurrence(&mut fault.when)).collect();
+        trial.faults.iter_mut().filter_map(|fault| occurrence(&mut fault.trigger)).collect();
     let by = all.iter().map(|nth| **nth - 1).min().filter(|by| *by > 0)?;
     all.into_iter().for_each(|nth| *nth -= by);
     Some(trial)
@@ -194,33 +194,35 @@ fn simpler_values(knob: Knob, value: Span, usual: Span) -> Vec<Span> {
 
 /// Replaces a repeating or gradual fault by a single one, at the same trigger or at the first grant.
 fn basic(fault: &Fault) -> Vec<Fault> {
-    let (kinds, lasts_ns) = match fault.what {
+    let (kinds, duration_ns) = match fault.kind {
         FaultKind::ClockStrobe { by_ns, .. } | FaultKind::ClockSlew { by_ns, .. } => {
             ([by_ns, 2 * by_ns, -by_ns].map(|by_ns| FaultKind::ClockStep { by_ns }).to_vec(), None)
         }
-        FaultKind::Flap { .. } | FaultKind::LosePackets { .. } => (vec![FaultKind::Isolate], fault.lasts_ns),
-        FaultKind::Terminate => (vec![FaultKind::Kill], fault.lasts_ns),
+        FaultKind::Flap { .. } | FaultKind::LosePackets { .. } => {
+            (vec![FaultKind::Isolate], fault.duration_ns)
+        }
+        FaultKind::Terminate => (vec![FaultKind::Kill], fault.duration_ns),
         _ => return Vec::new(),
     };
     let grant = Trigger::Event { name: "grant".to_owned(), occurrence: 1, after_ns: 0 };
     let with = |what: &FaultKind, when: &Trigger| Fault {
-        what: what.clone(),
-        when: when.clone(),
-        lasts_ns,
+        kind: what.clone(),
+        trigger: when.clone(),
+        duration_ns,
         ..fault.clone()
     };
-    kinds.iter().flat_map(|what| [with(what, &fault.when), with(what, &grant)]).collect()
+    kinds.iter().flat_map(|what| [with(what, &fault.trigger), with(what, &grant)]).collect()
 }
 
 /// Returns the fault with fewer victims or in its plainest form.
 fn plainer(fault: &Fault) -> Vec<Fault> {
-    let mut all = vec![edited(fault, |plain| match &mut plain.what {
+    let mut all = vec![edited(fault, |plain| match &mut plain.kind {
         FaultKind::Pause { cause } => *cause = PauseCause::Gc,
         FaultKind::Cut { both_ways, .. } => *both_ways = true,
         _ => {}
     })];
     if let Target::Some { role, share } = &fault.target
-        && !matches!(fault.what, FaultKind::Partition { .. })
+        && !matches!(fault.kind, FaultKind::Partition { .. })
     {
         let shares =
             [Share::One, Share::Minority, Share::Majority].into_iter().filter(|smaller| smaller < share);
@@ -233,7 +235,7 @@ fn plainer(fault: &Fault) -> Vec<Fault> {
 
 /// Returns the fault at an earlier occurrence of its trigger, or after a rounder delay.
 fn sooner(fault: &Fault) -> Vec<Fault> {
-    let triggers: Vec<Trigger> = match &fault.when {
+    let triggers: Vec<Trigger> = match &fault.trigger {
         Trigger::Time { ns } => rounder(*ns).into_iter().map(|ns| Trigger::Time { ns }).collect(),
         Trigger::Point { name, passing } => {
             fewer(*passing).map(|passing| Trigger::Point { name: name.clone(), passing }).collect()
@@ -244,25 +246,25 @@ fn sooner(fault: &Fault) -> Vec<Fault> {
             fewer(*occurrence).map(|nth| event(nth, *after_ns)).chain(delays).collect()
         }
     };
-    triggers.into_iter().map(|when| Fault { when, ..fault.clone() }).collect()
+    triggers.into_iter().map(|trigger| Fault { trigger, ..fault.clone() }).collect()
 }
 
 /// Returns the fault with a shorter or rounder duration.
 fn shorter(fault: &Fault) -> Vec<Fault> {
     fault
-        .lasts_ns
+        .duration_ns
         .into_iter()
         .flat_map(rounder)
-        .map(|ns| Fault { lasts_ns: Some(ns), ..fault.clone() })
+        .map(|ns| Fault { duration_ns: Some(ns), ..fault.clone() })
         .collect()
 }
 
 /// Rounds one of the kind's own durations. Rates and percentages are too small for [`rounder`] to change.
 fn smaller(fault: &Fault) -> Vec<Fault> {
     let mut numbers = Vec::new();
-    fault.what.map(&mut |number| numbers.push(*number));
+    fault.kind.map(&mut |number| numbers.push(*number));
     let replaced = |old: i64, new: i64| Fault {
-        what: fault.what.map(&mut |number| if *number == old { new } else { *number }),
+        kind: fault.kind.map(&mut |number| if *number == old { new } else { *number }),
         ..fault.clone()
     };
     numbers.into_iter().flat_map(|old| rounder(old).into_iter().map(move |new| replaced(old, new))).collect()

@@ -143,7 +143,7 @@ impl Space {
 
     /// Returns `true` if the data is on a node of its own.
     pub fn has_ledger_node(&self) -> bool {
-        self.configs[0].data() == DataPlacement::Elsewhere
+        self.configs[0].data() == DataPlacement::Separate
     }
 
     /// Returns the fault-free trial with the starting parameters.
@@ -234,11 +234,11 @@ impl Space {
     /// liveness failures it also outlasts the allowance, or a lock that stays stuck would go unjudged.
     fn limit_ns(&self, trial: &HuntTrial, config: &RunConfig) -> i64 {
         const MINUTE: i64 = 60 * SECOND;
-        let is_scheduled = self.row.workload.pace == Pace::AtEachTick;
+        let is_scheduled = self.row.workload.pace == Pace::Scheduled;
         let tick = if is_scheduled { nanos(self.configs[0].tick_every) } else { 0 };
         let job = trial[Knob::Work].high + trial[Knob::Retry].high + 20 * trial[Knob::Latency].high + tick;
         let jobs = job.saturating_mul(trial[Knob::Clients].low * (trial[Knob::Jobs].low + 1));
-        let faults = trial.faults.iter().map(|fault| delay_ns(&fault.when) + extent_ns(fault));
+        let faults = trial.faults.iter().map(|fault| delay_ns(&fault.trigger) + extent_ns(fault));
         let recovery = self.recovery_ns(trial);
         let allowance = self.watched.as_ref().map_or(0, |lock| planned_allowance_ns(config, lock));
         // A fault that waits for an event can fire only once the lock has recovered from the previous one.

@@ -199,15 +199,18 @@ impl<'a> Swarm<'a> {
             }
             _ => {}
         }
-        let when = match &anchor {
+        let trigger = match &anchor {
             Some(anchor) if !victim.is_client || self.chance(0.5) => self.anchored(anchor),
             _ => self.trigger(victim),
         };
-        let size_ns = match anchor.and_then(|anchor| anchor.lasts_ns).filter(|_| self.chance(0.4)) {
+        let size_ns = match anchor.and_then(|anchor| anchor.duration_ns).filter(|_| self.chance(0.4)) {
             Some(same) => same,
             None => self.size_ns(),
         };
-        effect::sized(&Fault { what, target: victim.target.clone(), when, lasts_ns: None }, size_ns)
+        effect::sized(
+            &Fault { kind: what, target: victim.target.clone(), trigger, duration_ns: None },
+            size_ns,
+        )
     }
 
     /// Chooses the anchor's victim again, or else a client or a server with equal probability.
@@ -264,7 +267,7 @@ impl<'a> Swarm<'a> {
             _ => self.percent(extent_ns(anchor), 100, 120),
         };
         let soon = self.percent(self.trial[Knob::Work].low, 0, 30);
-        match (anchor.when.clone(), self.chance(0.3)) {
+        match (anchor.trigger.clone(), self.chance(0.3)) {
             (Trigger::Time { .. }, true) => grant(1, soon),
             (Trigger::Event { occurrence: nth, .. } | Trigger::Point { passing: nth, .. }, true) => {
                 grant(nth + 1, soon)

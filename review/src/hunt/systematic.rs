@@ -5,7 +5,7 @@
 //! first, and the queues are interleaved by their weights.
 
 use fencepost_input::quantity::{MS, Span};
-use fencepost_models::base::aims::EVERYBODY;
+use fencepost_models::base::fault_targets::ALL_NODES;
 use fencepost_models::catalogue::targets::{WAITER, WORK};
 use fencepost_scenarios::definition::fault::{PAUSE, kinds, scene};
 use fencepost_scenarios::execution::liveness::allowance::extent_ns;
@@ -98,9 +98,9 @@ impl Placement<'_> {
         let Placement { form, size_ns, .. } = self;
         let mut trial = HuntTrial { faults: vec![effect::sized(form, *size_ns)], ..space.baseline(seed) };
         if self.is_paused {
-            trial.faults.push(effect::sized(&Fault { what: PAUSE, ..form.clone() }, *size_ns));
+            trial.faults.push(effect::sized(&Fault { kind: PAUSE, ..form.clone() }, *size_ns));
         }
-        if form.what == FaultKind::LyingFsync && model.can_add(&FaultKind::PowerOff) {
+        if form.kind == FaultKind::LyingFsync && model.can_add(&FaultKind::PowerOff) {
             trial.faults = with_power_loss(&trial.faults[0], space.horizon_ns(&trial));
         }
         if self.has_long_work {
@@ -122,17 +122,18 @@ impl Placement<'_> {
 
 /// A lying disk shows only when the power fails. Makes the disks lie from the start, and places a power loss instead.
 fn with_power_loss(lie: &Fault, lasts_ns: i64) -> Vec<Fault> {
-    let mut early = Fault { when: Trigger::Time { ns: START_NS }, lasts_ns: Some(lasts_ns), ..lie.clone() };
+    let mut early =
+        Fault { trigger: Trigger::Time { ns: START_NS }, duration_ns: Some(lasts_ns), ..lie.clone() };
     if let Target::Some { share, .. } = &mut early.target {
         *share = Share::All;
     }
-    vec![early, Fault { what: FaultKind::PowerOff, ..lie.clone() }]
+    vec![early, Fault { kind: FaultKind::PowerOff, ..lie.clone() }]
 }
 
 /// A clock that steps back misleads a client only if it hides elapsed time. Pairs each longest step with such a pause.
 fn with_pause<'a>(all: &[Placement<'a>], sizes: &[i64]) -> Vec<Placement<'a>> {
     let steps_back =
-        |placement: &&Placement| matches!(placement.form.what, FaultKind::ClockStep { by_ns: ..0 });
+        |placement: &&Placement| matches!(placement.form.kind, FaultKind::ClockStep { by_ns: ..0 });
     let longest =
         all.iter().filter(|placement| Some(&placement.size_ns) == sizes.last() && !placement.has_long_work);
     longest.filter(steps_back).map(|placement| Placement { is_paused: true, ..placement.clone() }).collect()
@@ -143,12 +144,12 @@ fn with_pause<'a>(all: &[Placement<'a>], sizes: &[i64]) -> Vec<Placement<'a>> {
 /// The seed decides who is on each side of a partition, and few groupings leave clients with both halves of a service.
 fn regrouped<'a>(all: &[Placement<'a>], sizes: &[i64]) -> Vec<Placement<'a>> {
     let divides_clients = |placement: &&Placement| {
-        matches!(placement.form.what, FaultKind::Partition { .. })
-            && matches!(&placement.form.target, Target::Some { role, .. } if role == EVERYBODY.name)
+        matches!(placement.form.kind, FaultKind::Partition { .. })
+            && matches!(&placement.form.target, Target::Some { role, .. } if role == ALL_NODES.name)
     };
     let longest =
         all.iter().filter(|placement| Some(&placement.size_ns) == sizes.last() && !placement.has_long_work);
-    let once = longest.filter(divides_clients).filter(|placement| starts_job(&placement.form.when));
+    let once = longest.filter(divides_clients).filter(|placement| starts_job(&placement.form.trigger));
     std::iter::repeat_n(once, GROUPINGS - 1).flatten().cloned().collect()
 }
 
@@ -186,10 +187,10 @@ fn of_kind<'a>(
         for what in forms.iter().filter(|form| topology.is_systematic(form)) {
             for when in victim.triggers.iter().filter(|when| is_placed(victim, when)) {
                 let form = Fault {
-                    what: what.clone(),
+                    kind: what.clone(),
                     target: victim.target.clone(),
-                    when: when.clone(),
-                    lasts_ns: None,
+                    trigger: when.clone(),
+                    duration_ns: None,
                 };
                 let [with_short_job, with_long_job] = size_choices(&form, is_client);
                 for (choice, has_long_work) in [(with_short_job, false), (with_long_job, true)] {
@@ -234,10 +235,10 @@ impl SizeChoice {
 /// Returns the sizes for a short job and for a long one. It leaves out what another placement already tries.
 fn size_choices(form: &Fault, is_client: bool) -> [SizeChoice; 2] {
     use SizeChoice::{All, Extremes, Longest, None, Shortest};
-    let has_client_end = is_client || form.what.other().is_some_and(scene::is_client);
-    let is_on_client_link = has_client_end && kinds::is_in_network(&form.what);
-    let is_minor = effect::weight(kinds::of(&form.what)) == 1;
-    match (form.what.to_action(), starts_job(&form.when)) {
+    let has_client_end = is_client || form.kind.other().is_some_and(scene::is_client);
+    let is_on_client_link = has_client_end && kinds::is_in_network(&form.kind);
+    let is_minor = effect::weight(kinds::of(&form.kind)) == 1;
+    match (form.kind.to_action(), starts_job(&form.trigger)) {
         // A system's own fault has no size.
         (Action::System(_), is_early) => [Shortest, if is_early { Shortest } else { None }],
         // The faults at messages cover every step of a client's exchanges.

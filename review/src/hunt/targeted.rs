@@ -18,7 +18,7 @@ impl Hunt {
     pub(crate) fn single_faults(&self, is_wanted: impl Fn(&[Fault]) -> bool) -> Vec<HuntTrial> {
         let is_wanted = |trial: &&HuntTrial| !trial.faults.is_empty() && is_wanted(&trial.faults);
         let mut wanted = Vec::from_iter(self.placements().iter().filter(is_wanted).cloned());
-        wanted.sort_by_key(|trial| (!is_at_grant(&trial.faults[0].when), trial[Knob::Jobs].low > 1));
+        wanted.sort_by_key(|trial| (!is_at_grant(&trial.faults[0].trigger), trial[Knob::Jobs].low > 1));
         wanted
     }
 

@@ -8,7 +8,7 @@
 
 use fencepost_input::distinct::distinct;
 use fencepost_input::quantity::{MS, Span};
-use fencepost_models::base::aims::{CLIENTS, EVERYBODY, NodeInfo, is_message_event};
+use fencepost_models::base::fault_targets::{ALL_NODES, CLIENTS, NodeInfo, is_message_event};
 use fencepost_models::harness::run::{RunOutput, run};
 use fencepost_scenarios::definition::fault::fit::fits;
 use fencepost_scenarios::definition::fault::kinds::{FaultKindInfo, Needs};
@@ -82,7 +82,7 @@ impl Topology {
         if model.targets_resource && space.has_ledger_node() {
             victims.push(Victim::server(resource()));
         }
-        victims.push(Victim::server(subset(EVERYBODY.name, Share::All)));
+        victims.push(Victim::server(subset(ALL_NODES.name, Share::All)));
         find_triggers(&mut victims, space, &scene);
         victims.retain(|victim| !victim.triggers.is_empty());
         let peers = peers(space, &victims);
@@ -146,7 +146,7 @@ fn service_nodes(space: &Space, scene: &Scene) -> Vec<ServiceNode> {
     let mut nodes = Vec::new();
     for name in output.header.nodes {
         if let Some((group, series)) = scene.node(&name)
-            && group == space.row.lock.family.aims
+            && group == space.row.lock.family.fault_targets
         {
             nodes.push(ServiceNode { name, series });
         }
@@ -156,7 +156,7 @@ fn service_nodes(space: &Space, scene: &Scene) -> Vec<ServiceNode> {
 
 /// Returns the roles, subsets and nodes of the lock service. Only a cluster has roles and subsets.
 fn servers(space: &Space, scene: &Scene) -> Vec<Victim> {
-    let service = space.row.lock.family.aims;
+    let service = space.row.lock.family.fault_targets;
     let nodes = service_nodes(space, scene);
     // A service declares its lock servers first, and then its helpers, such as Sentinels.
     let is_lock_server = |node: &ServiceNode| service.nodes.first() == Some(&node.series);
@@ -193,12 +193,13 @@ fn peers(space: &Space, victims: &[Victim]) -> Vec<Target> {
     let is_peer = |victim: &&Victim| match &victim.target {
         Target::Node(_) => true,
         Target::Role(_) => victim.is_client,
-        Target::Some { role, share } => *share == Share::All && role != EVERYBODY.name && !victim.is_client,
+        Target::Some { role, share } => *share == Share::All && role != ALL_NODES.name && !victim.is_client,
     };
     let of_victims = victims.iter().filter(is_peer).map(|victim| victim.target.clone());
     // A link to the storage can fail even if the storage itself must not.
     let ledger = space.has_ledger_node().then(resource);
-    let of_workload = space.row.workload.aims().nodes.iter().map(|node| Target::Node(node.name.to_owned()));
+    let of_workload =
+        space.row.workload.fault_targets().nodes.iter().map(|node| Target::Node(node.name.to_owned()));
     distinct(of_victims.chain(ledger).chain(of_workload))
 }
 
@@ -213,18 +214,23 @@ fn fitting_forms(
         matches!(victim.target, Target::Some { share: Share::All, .. })
     } else {
         // The group of all nodes includes the resource, which only a partition leaves healthy.
-        victim.target != subset(EVERYBODY.name, Share::All)
+        victim.target != subset(ALL_NODES.name, Share::All)
     };
     if !is_possible {
         return Vec::new();
     }
-    let fault = |what: &FaultKind| Fault { what: what.clone(), ..marker(victim, Trigger::Time { ns: 0 }) };
+    let fault = |what: &FaultKind| Fault { kind: what.clone(), ..marker(victim, Trigger::Time { ns: 0 }) };
     forms.iter().filter(|form| fits(&fault(form), scene).is_ok()).cloned().collect()
 }
 
 /// Returns a fault without effect, which only reveals whether its trigger occurs.
-fn marker(victim: &Victim, when: Trigger) -> Fault {
-    Fault { what: FaultKind::ClockStep { by_ns: 0 }, target: victim.target.clone(), when, lasts_ns: None }
+fn marker(victim: &Victim, trigger: Trigger) -> Fault {
+    Fault {
+        kind: FaultKind::ClockStep { by_ns: 0 },
+        target: victim.target.clone(),
+        trigger,
+        duration_ns: None,
+    }
 }
 
 /// Returns the first occurrence of each point and event, and the start of the run.
@@ -255,10 +261,10 @@ fn find_triggers(victims: &mut [Victim], space: &Space, scene: &Scene) {
     for (marker_index, (victim_index, fault)) in markers.into_iter().enumerate() {
         let victim = &mut victims[victim_index];
         // After a panic every trigger counts as reached, so that the search still has faults to try.
-        if output.as_ref().is_none_or(|output| output.struck[marker_index]) {
-            victim.triggers.push(fault.when);
+        if output.as_ref().is_none_or(|output| output.faults_fired[marker_index]) {
+            victim.triggers.push(fault.trigger);
         } else {
-            victim.unreached.push(fault.when);
+            victim.unreached.push(fault.trigger);
         }
     }
 }

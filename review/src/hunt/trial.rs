@@ -3,14 +3,12 @@
 use std::ops::{Index, IndexMut, RangeInclusive};
 use std::time::Duration;
 
-use fencepost_input::quantity::{Kind, Span};
-use fencepost_models::base::aims::is_message_event;
+use fencepost_input::quantity::{Kind, Span, nanos};
+use fencepost_models::base::fault_targets::is_message_event;
 use fencepost_models::catalogue::roles::client_number;
 use fencepost_models::catalogue::targets::GRANT;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_sim::fault::{Fault, Target, Trigger};
-
-use fencepost_input::quantity::nanos;
 
 /// A parameter that a hunt chooses for each run. The settings of the lock service and the client's behaviour define
 /// the system under test, so they are not among these.
@@ -107,14 +105,14 @@ impl HuntTrial {
             Target::Node(name) => client_number(name),
             _ => None,
         };
-        let targets = self.faults.iter().flat_map(|fault| [Some(&fault.target), fault.what.other()]);
+        let targets = self.faults.iter().flat_map(|fault| [Some(&fault.target), fault.kind.other()]);
         targets.flatten().filter_map(number).max().unwrap_or(1)
     }
 }
 
 /// Returns `true` if a request or a response triggers the fault.
 pub(super) fn is_at_message(fault: &Fault) -> bool {
-    matches!(&fault.when, Trigger::Event { name, .. } if is_message_event(name))
+    matches!(&fault.trigger, Trigger::Event { name, .. } if is_message_event(name))
 }
 
 /// Returns `true` if a grant is the trigger.

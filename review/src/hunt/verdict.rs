@@ -23,7 +23,7 @@ impl SearchResult {
     pub fn exit(self) -> Exit {
         match self {
             SearchResult { is_complete: false, .. } => Exit::Interrupted,
-            SearchResult { internal_errors: 1.., .. } => Exit::OurFault,
+            SearchResult { internal_errors: 1.., .. } => Exit::InternalError,
             SearchResult { violations: 1.., .. } => Exit::Safety,
             SearchResult { runs_judged: 0, .. } => Exit::Inconclusive,
             _ => Exit::AsExpected,

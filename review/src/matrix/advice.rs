@@ -6,11 +6,9 @@ use super::{Fit, Matrix};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Advice {
     /// The use case.
-    #[doc(alias = "use_case")]
-    pub answer: &'static str,
+    pub use_case: &'static str,
     /// The recommendation.
-    #[doc(alias = "recommendation")]
-    pub takes: &'static str,
+    pub recommendation: &'static str,
     /// The locks whose results test the recommendation.
     pub locks: &'static [&'static str],
     /// The rating that those locks need.
@@ -31,39 +29,39 @@ pub(crate) enum Purpose {
 /// The recommendations, simplest first.
 pub(crate) const ADVICE: &[Advice] = &[
     Advice {
-        answer: "Running a job twice only wastes work",
-        takes: "one Redis server",
+        use_case: "Running a job twice only wastes work",
+        recommendation: "one Redis server",
         locks: &["redis"],
         purpose: Purpose::Efficiency,
     },
     Advice {
-        answer: "The data are in one database",
-        takes: "its own lock, in the writing transaction. A standby must be synchronous, or a failover \
+        use_case: "The data are in one database",
+        recommendation: "its own lock, in the writing transaction. A standby must be synchronous, or a failover \
             loses writes",
         locks: &["postgres-for-update"],
         purpose: Purpose::Correctness,
     },
     Advice {
-        answer: "The storage supports compare-and-set",
-        takes: "conditional writes, without a lock",
+        use_case: "The storage supports compare-and-set",
+        recommendation: "conditional writes, without a lock",
         locks: &["none"],
         purpose: Purpose::Correctness,
     },
     Advice {
-        answer: "Several services write to storage that can check fencing tokens",
-        takes: "a consensus-based lock, with its token on every read and write",
+        use_case: "Several services write to storage that can check fencing tokens",
+        recommendation: "a consensus-based lock, with its token on every read and write",
         locks: &["etcd", "zookeeper", "consul"],
         purpose: Purpose::Correctness,
     },
     Advice {
-        answer: "A charge or message must not be repeated",
-        takes: "an idempotency key stored with the effect, whatever the lock",
+        use_case: "A charge or message must not be repeated",
+        recommendation: "an idempotency key stored with the effect, whatever the lock",
         locks: &[],
         purpose: Purpose::NoLock,
     },
     Advice {
-        answer: "The storage can check nothing, and writers must never overlap",
-        takes: "no lock can guarantee that",
+        use_case: "The storage can check nothing, and writers must never overlap",
+        recommendation: "no lock can guarantee that",
         locks: &[],
         purpose: Purpose::NoLock,
     },
@@ -79,8 +77,7 @@ impl Advice {
     }
 
     /// Returns `true` if a lock's rating confirms the recommendation.
-    #[doc(alias = "is_confirmed_by")]
-    pub fn is_borne_out_by(&self, fit: &Fit, duplicates_max: u64) -> bool {
+    pub fn is_confirmed_by(&self, fit: &Fit, duplicates_max: u64) -> bool {
         match self.purpose {
             Purpose::Efficiency => fit.is_for_efficiency(duplicates_max),
             Purpose::Correctness => fit.is_for_correctness() || fit.is_saved_by_tokens(),

@@ -42,7 +42,7 @@ impl Matrix {
             _ if never_recovers(row) => Some(Cost::UNBOUNDED),
             _ => row.acquire_quantile_ns(1.0),
         };
-        let has_servers = !lock.family.aims.nodes.is_empty();
+        let has_servers = !lock.family.fault_targets.nodes.is_empty();
         // With a fixed latency and instant disks, the time of an acquire counts its round trips. The extra time with
         // slow disks counts its `fsync`s.
         let without = if has_servers { acquire_ns(lock, "0s", options)? } else { None };

@@ -65,7 +65,7 @@ struct CellDocument {
 impl CellDocument {
     fn of(family: &Family, cell: Cell, search: Option<&Search>) -> CellDocument {
         let result = match cell {
-            Cell::NotThere => "not-there",
+            Cell::NotApplicable => "not-there",
             Cell::Held => "held",
             Cell::Fenced(_) => "fenced",
             Cell::Saved(_) => "saved",
@@ -111,10 +111,10 @@ impl Document {
         let lock = |(fit, cost): (&Fit, &Cost)| lock_document(matrix, fit, cost, duplicates_max);
         let advice = ADVICE.iter().map(|advice| {
             let evidence = advice.evidence(matrix);
-            let is_borne_out = evidence.iter().all(|fit| advice.is_borne_out_by(fit, duplicates_max));
+            let is_borne_out = evidence.iter().all(|fit| advice.is_confirmed_by(fit, duplicates_max));
             AdviceDocument {
-                answer: advice.answer,
-                takes: advice.takes,
+                answer: advice.use_case,
+                takes: advice.recommendation,
                 locks: advice.locks,
                 borne_out: (!evidence.is_empty()).then_some(is_borne_out),
             }

@@ -16,8 +16,7 @@ use fencepost_scenarios::verdict::is_broken;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cell {
     /// The fault does not apply to the lock.
-    #[doc(alias = "NotApplicable")]
-    NotThere,
+    NotApplicable,
     /// The data is proved safe, even without a fence.
     Held,
     /// The data is proved safe with this fence: tokens or, if those are not enough, versions.
@@ -74,8 +73,7 @@ impl Fit {
     pub fn is_recommended(&self) -> bool {
         // A short search does not show that a failover keeps the data or tokens that asynchronous replicas
         // lack. Only a version check on separate storage needs nothing from the lock's servers.
-        let needs_servers =
-            self.lock.data != DataPlacement::Elsewhere || self.fence() != Some(FenceMode::Cas);
+        let needs_servers = self.lock.data != DataPlacement::Separate || self.fence() != Some(FenceMode::Cas);
         let is_exposed = needs_servers && self.lock.profile().has_async_replicas;
         // A lock apart from the data cannot do without a fence, however clean its searches.
         self.keeps_data()
@@ -107,7 +105,7 @@ impl Fit {
         match self.duplicates {
             _ if self.is_for_efficiency(duplicates_max) => Verdict::Pass,
             // Only the unlocked baseline has no nodes.
-            None if !self.lock.family.aims.nodes.is_empty() => Verdict::Unknown,
+            None if !self.lock.family.fault_targets.nodes.is_empty() => Verdict::Unknown,
             _ => Verdict::Fail,
         }
     }
@@ -115,13 +113,13 @@ impl Fit {
     /// Returns `true` if the data stayed correct and the service did not fail.
     pub fn is_for_correctness(&self) -> bool {
         !self.fails_without_fault()
-            && self.counted().all(|cell| matches!(cell, Cell::NotThere | Cell::Held | Cell::Fenced(_)))
+            && self.counted().all(|cell| matches!(cell, Cell::NotApplicable | Cell::Held | Cell::Fenced(_)))
     }
 
     /// Returns `true` if fencing tokens were needed and kept the data correct, even where the service failed.
     pub(crate) fn is_saved_by_tokens(&self) -> bool {
         let is_enough = |cell: Cell| {
-            matches!(cell, Cell::NotThere | Cell::Held) || cell.fence() == Some(FenceMode::ReadWrite)
+            matches!(cell, Cell::NotApplicable | Cell::Held) || cell.fence() == Some(FenceMode::ReadWrite)
         };
         !self.fails_without_fault() && self.fence().is_some() && self.counted().all(is_enough)
     }

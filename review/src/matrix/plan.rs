@@ -8,7 +8,7 @@ use fencepost_models::catalogue::targets::LEDGER;
 use fencepost_models::catalogue::{self, behaviour};
 use fencepost_models::client::lock::LockInfo;
 use fencepost_scenarios::definition::fault::families::Family;
-use fencepost_scenarios::definition::fault::strike::can_strike;
+use fencepost_scenarios::definition::fault::strike::can_fire;
 use fencepost_scenarios::definition::fault::{Template, kinds};
 use fencepost_scenarios::definition::parameters::{Origin, Parameter};
 use fencepost_scenarios::definition::scenario::{Row, Scenario};
@@ -30,9 +30,9 @@ pub(super) fn unfenced(lock: &'static LockInfo) -> Row {
 /// healthy, and changes only the load and the timing.
 pub fn covers(family: &Family, scenario: &Scenario, lock: &'static LockInfo) -> bool {
     let is_within = |fault: &Template| {
-        family.kinds.contains(&kinds::of(&fault.what).name)
+        family.kinds.contains(&kinds::of(&fault.kind).name)
             && !matches!(&fault.target, Target::Node(name) if name == LEDGER)
-            && can_strike(fault, unfenced(lock)).is_ok()
+            && can_fire(fault, unfenced(lock)).is_ok()
     };
     let is_neutral = |parameter: &Parameter| {
         let Some(known) = parameter.known().filter(|_| parameter.origin != Origin::Default) else {
@@ -70,7 +70,7 @@ pub(super) fn tasks(finished: &Finished, builtin: &[Scenario], seeds: u64) -> Ve
             builtin.iter().filter(is_relevant).map(|scenario| (scenario.clone(), (0..known_seeds).collect())),
         );
         let applies = |scenario: &&Scenario| {
-            scenario.faults_of(lock).iter().all(|fault| can_strike(fault, unfenced(lock)).is_ok())
+            scenario.faults_of(lock).iter().all(|fault| can_fire(fault, unfenced(lock)).is_ok())
         };
         if let Some(headline) = headline.as_ref().filter(applies) {
             known.retain(|(other, _)| other.source != headline.source);

@@ -47,7 +47,7 @@ impl Matrix {
     }
 
     fn cell(&self, lock: &'static LockInfo, family: &Family) -> Cell {
-        let unsearched = if self.interrupted { Cell::Unknown } else { Cell::NotThere };
+        let unsearched = if self.interrupted { Cell::Unknown } else { Cell::NotApplicable };
         self.search(lock, family, false).map_or(unsearched, |search| search.cell)
     }
 

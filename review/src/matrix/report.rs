@@ -144,10 +144,10 @@ pub(crate) fn fault_lines(matrix: &Matrix) -> Vec<FaultLine<'_>> {
 
 /// Returns the label of a cell in the fault table.
 fn cell_label(search: Option<&Search>, matrix: &Matrix) -> Label {
-    let unsearched = if matrix.interrupted { Cell::Unknown } else { Cell::NotThere };
+    let unsearched = if matrix.interrupted { Cell::Unknown } else { Cell::NotApplicable };
     let is_only_possible = search.is_some_and(Search::is_only_possible);
     match search.map_or(unsearched, |search| search.cell) {
-        Cell::NotThere => Label::new("-", None),
+        Cell::NotApplicable => Label::new("-", None),
         Cell::Held => Label::new("no-loss", Signal::Pass),
         // A column has room for one mark.
         Cell::Fenced(fence) | Cell::Saved(fence) if is_only_possible => {
@@ -203,7 +203,7 @@ pub(crate) fn advice(matrix: &Matrix, duplicates_max: u64) -> Vec<(String, Label
     for advice in ADVICE {
         let fits = advice.evidence(matrix);
         if !fits.is_empty() || advice.purpose == Purpose::NoLock {
-            let line = format!("{}: {}.", advice.answer, advice.takes);
+            let line = format!("{}: {}.", advice.use_case, advice.recommendation);
             all.push((line, evidence(advice, &fits, duplicates_max)));
         }
     }
@@ -213,7 +213,7 @@ pub(crate) fn advice(matrix: &Matrix, duplicates_max: u64) -> Vec<(String, Label
 /// Returns a sentence with a leading space on whether the results of these locks support a recommendation, or nothing
 /// if there are no such locks.
 fn evidence(advice: &Advice, fits: &[Fit], duplicates_max: u64) -> Label {
-    let against = fits.iter().filter(|fit| !advice.is_borne_out_by(fit, duplicates_max));
+    let against = fits.iter().filter(|fit| !advice.is_confirmed_by(fit, duplicates_max));
     let against: Vec<&str> = against.map(|fit| fit.lock.name).collect();
     let names: Vec<&str> = fits.iter().map(|fit| fit.lock.name).collect();
     match (fits.is_empty(), against.is_empty()) {

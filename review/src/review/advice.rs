@@ -106,7 +106,7 @@ impl Evidence<'_> {
             steps.extend(fences.map(with_cure));
         } else if self.defects().iter().any(endangers_data) {
             // A store that holds both the lock and the data protects that only if it loses no writes.
-            if design.row.lock.data != DataPlacement::Elsewhere {
+            if design.row.lock.data != DataPlacement::Separate {
                 steps.extend(design.durability_fixes().unwrap_or_default());
             }
             // No run shows which setting to change, but a counter that a crash resets would repeat a token.

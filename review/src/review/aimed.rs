@@ -2,7 +2,7 @@
 
 use fencepost_checker::history::{Entry, Event, F, Op};
 use fencepost_input::quantity::{MS, SECOND};
-use fencepost_models::base::aims::SERVERS;
+use fencepost_models::base::fault_targets::SERVERS;
 use fencepost_models::catalogue::targets::GRANT;
 use fencepost_models::client::lock::DataPlacement;
 use fencepost_models::harness::messages::run_listing_messages;
@@ -54,9 +54,9 @@ pub(super) fn server_losses(hunt: &Hunt) -> Vec<HuntTrial> {
     let mut trials = Vec::new();
     for calm in (0..SEEDS).map(|seed| hunt.calm(seed)) {
         let Some((_, server)) = writes(hunt, &calm) else { continue };
-        let fault = |what, when, lasts_ns| Fault { what, target: server.clone(), when, lasts_ns };
+        let fault = |kind, trigger, duration_ns| Fault { kind, target: server.clone(), trigger, duration_ns };
         let acknowledged = first("write-response", calm[Knob::Latency].high);
-        let power_off = |lasts_ns| fault(FaultKind::PowerOff, acknowledged.clone(), lasts_ns);
+        let power_off = |duration_ns| fault(FaultKind::PowerOff, acknowledged.clone(), duration_ns);
         trials.push(HuntTrial { faults: vec![power_off(Some(300 * MS))], ..calm.clone() });
         if hunt.row().lock.profile().failover_setting.is_some() {
             let cut = fault(
@@ -75,8 +75,8 @@ pub(super) fn flushes(hunt: &Hunt) -> Vec<HuntTrial> {
     let events = [GRANT, GRANT, "write-response"].into_iter().cycle();
     let mut trials = Vec::new();
     for (seed, event) in (0..4 * SEEDS).zip(events) {
-        let what = Action::System(SystemKind::Flush).into_kind();
-        let flush = Fault { what, target: all_servers(), when: first(event, 0), lasts_ns: None };
+        let kind = Action::System(SystemKind::Flush).into_kind();
+        let flush = Fault { kind, target: all_servers(), trigger: first(event, 0), duration_ns: None };
         trials.push(HuntTrial { faults: vec![flush], ..hunt.calm(seed) });
     }
     trials
@@ -94,8 +94,9 @@ fn stop_holder(hunt: &Hunt, what: &FaultKind, load: fn(&Hunt, u64) -> HuntTrial)
         let requests = messages.iter().filter(|message| message.op == write.op && message.is_request).count();
         let sent =
             Trigger::Event { name: "write-request".to_owned(), occurrence: requests as i64, after_ns: 0 };
-        for when in [before_write(1), sent, first("release-request", 0)] {
-            let fault = Fault { what: what.clone(), target: target.clone(), when, lasts_ns: Some(SECOND) };
+        for trigger in [before_write(1), sent, first("release-request", 0)] {
+            let fault =
+                Fault { kind: what.clone(), target: target.clone(), trigger, duration_ns: Some(SECOND) };
             trials.extend(hunt.if_valid(HuntTrial { faults: vec![fault], ..calm.clone() }));
         }
     }
@@ -106,10 +107,10 @@ fn stop_holder(hunt: &Hunt, what: &FaultKind, load: fn(&Hunt, u64) -> HuntTrial)
 fn delay_last_write(hunt: &Hunt, seed: u64) -> Option<HuntTrial> {
     let calm = hunt.lone_client(seed);
     let (count, to) = writes(hunt, &calm)?;
-    let (what, target) = (FaultKind::HoldMessage { to }, Target::Role("holder".to_owned()));
-    let lasts_ns = Some(calm[Knob::Timeout].high * (2 + seed as i64));
+    let (kind, target) = (FaultKind::HoldMessage { to }, Target::Role("holder".to_owned()));
+    let duration_ns = Some(calm[Knob::Timeout].high * (2 + seed as i64));
     hunt.if_valid(HuntTrial {
-        faults: vec![Fault { what, target, when: before_write(count), lasts_ns }],
+        faults: vec![Fault { kind, target, trigger: before_write(count), duration_ns }],
         ..calm
     })
 }

@@ -359,8 +359,8 @@ impl Assessment {
     pub(crate) fn evidence(&self) -> Evidence<'_> {
         // An internal error in any search is reported as one of the hunt.
         let has_error = self.witnesses.iter().any(|witness| witness.counterexample.error.is_some())
-            || self.liveness_hunt.as_ref().is_some_and(|report| report.exit() == Exit::OurFault);
-        let hunt = if has_error { Some(Exit::OurFault) } else { self.hunt.as_ref().map(Report::exit) };
+            || self.liveness_hunt.as_ref().is_some_and(|report| report.exit() == Exit::InternalError);
+        let hunt = if has_error { Some(Exit::InternalError) } else { self.hunt.as_ref().map(Report::exit) };
         let searched = Searched {
             hunt,
             has_loss: hunt == Some(Exit::Safety) || self.witnesses.iter().any(|witness| witness.is_loss),

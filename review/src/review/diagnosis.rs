@@ -67,7 +67,7 @@ pub(crate) fn cause_of(assessment: &Assessment, found: &Counterexample) -> Optio
 /// Returns `true` if a counterexample has faults, and all of them act on clocks.
 fn needs_wrong_clock(example: &Counterexample) -> bool {
     let faults = example.parse("counterexample").map(|scenario| scenario.faults).unwrap_or_default();
-    !faults.is_empty() && faults.iter().all(|fault| is_of_clock(&fault.what))
+    !faults.is_empty() && faults.iter().all(|fault| is_of_clock(&fault.kind))
 }
 
 /// A way in which the data goes wrong.
@@ -84,7 +84,7 @@ pub(crate) enum DataHarm {
 /// Returns the most frequent data anomaly of a test, or else the one that is typical of the workload.
 pub(crate) fn data_harm(assessment: &Assessment, test: Option<&FaultTest>) -> DataHarm {
     let runs_with = |count| test.map_or(0, |test| test.result.tally(count).seeds);
-    let can_double = assessment.design.row().workload.harm == Harm::DoubleDebits;
+    let can_double = assessment.design.row().workload.anomaly == Harm::DoubleDebits;
     match [Count::LostDebits, Count::DoubleDebits, Count::PhantomDebits].map(runs_with) {
         [0, 0, phantom] if phantom > 0 => DataHarm::Phantom,
         [lost, doubled, _] if doubled > lost || doubled == lost && can_double => DataHarm::Doubled,

@@ -33,7 +33,7 @@ impl Events {
 
 /// Returns [`Events::is_damaged_by_flush`]. Clean runs count as safe only if the fence does not depend on Redis.
 fn flush(design: &Design, options: &Options) -> Result<Option<bool>, ReviewError> {
-    if !(FLUSH.is_of)(design.row().lock.family.aims) {
+    if !(FLUSH.is_of)(design.row().lock.family.fault_targets) {
         return Ok(None);
     }
     let hunt = hunt_of(&design, Property::Data)?;

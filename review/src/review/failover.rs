@@ -32,7 +32,7 @@ pub(super) fn run_forms(
 ) -> Result<Vec<FaultTest>, ReviewError> {
     // Scheduled clients try the lock too seldom to show how long it is unavailable.
     let mut design = design.clone();
-    if design.row().workload.pace == Pace::AtEachTick {
+    if design.row().workload.pace == Pace::Scheduled {
         design.row = Row { fence: FenceMode::Off, workload: &WORKLOADS[0], ..design.row };
         design.scenario.set_to("lock_at_least", Span::exactly(0))?;
     }

@@ -32,7 +32,7 @@ pub(super) fn trials(hunt: &Hunt) -> Vec<HuntTrial> {
         TokenOrigin::Clock => Vec::from_iter(align_clocks(hunt, &pair)),
         TokenOrigin::Apart => Vec::from_iter(suspend_after_grant(hunt, &pair)),
         _ if hunt.row().lock.profile().has_async_replicas => {
-            let series = format!("{}-", hunt.row().lock.family.aims.nodes[0].name);
+            let series = format!("{}-", hunt.row().lock.family.fault_targets.nodes[0].name);
             let servers = Vec::from_iter(header.nodes.into_iter().filter(|node| node.starts_with(&series)));
             promote_stragglers(hunt, &pair, &servers)
         }
@@ -50,10 +50,10 @@ fn align_clocks(hunt: &Hunt, base: &HuntTrial) -> Option<HuntTrial> {
     });
     let ((_, stale_token), (next_holder, next_token)) = (grants.next()?, grants.next()?);
     trial.faults.push(Fault {
-        what: FaultKind::ClockStep { by_ns: (stale_token - next_token).checked_mul(MS)? },
+        kind: FaultKind::ClockStep { by_ns: (stale_token - next_token).checked_mul(MS)? },
         target: Target::Node(output.header.workers[next_holder.0 as usize].name.clone()),
-        when: Trigger::Time { ns: MS },
-        lasts_ns: None,
+        trigger: Trigger::Time { ns: MS },
+        duration_ns: None,
     });
     hunt.if_valid(trial)
 }
@@ -63,7 +63,8 @@ fn suspend_after_grant(hunt: &Hunt, base: &HuntTrial) -> Option<HuntTrial> {
     let suspension = |ns| {
         let when = Trigger::Point { name: AFTER_ACQUIRE.to_owned(), passing: 1 };
         let target = Target::Role(WAITER.to_owned());
-        let fault = |what| Fault { what, target: target.clone(), when: when.clone(), lasts_ns: Some(ns) };
+        let fault =
+            |kind| Fault { kind, target: target.clone(), trigger: when.clone(), duration_ns: Some(ns) };
         hunt.if_valid(HuntTrial { faults: vec![fault(SUSPENDED_CLOCK), fault(PAUSE)], ..base.clone() })
     };
     let first_grant_ns = |trial: &HuntTrial| {
@@ -78,10 +79,10 @@ fn suspend_after_grant(hunt: &Hunt, base: &HuntTrial) -> Option<HuntTrial> {
     let mut trial = suspension(first_grant_ns(&endless)? - first_grant_ns(base)? + 100 * MS)?;
     // Otherwise its next renewal or its monitor would report the loss before it writes.
     trial.faults.push(Fault {
-        what: FaultKind::Cut { to: all_servers(), both_ways: true },
+        kind: FaultKind::Cut { to: all_servers(), both_ways: true },
         target: Target::Role("holder".to_owned()),
-        when: Trigger::Event { name: GRANT.to_owned(), occurrence: 2, after_ns: 0 },
-        lasts_ns: Some(base[Knob::Work].high + SECOND),
+        trigger: Trigger::Event { name: GRANT.to_owned(), occurrence: 2, after_ns: 0 },
+        duration_ns: Some(base[Knob::Work].high + SECOND),
     });
     hunt.if_valid(trial)
 }
@@ -110,11 +111,11 @@ fn promote_straggler(
 ) -> Option<HuntTrial> {
     // Replication has begun by then.
     const START_NS: i64 = 10 * SECOND;
-    let fault = |what, node: &str, from_ns, until_ns: i64| Fault {
-        what,
+    let fault = |kind, node: &str, from_ns, until_ns: i64| Fault {
+        kind,
         target: Target::Node(node.to_owned()),
-        when: Trigger::Time { ns: from_ns },
-        lasts_ns: Some(until_ns - from_ns),
+        trigger: Trigger::Time { ns: from_ns },
+        duration_ns: Some(until_ns - from_ns),
     };
     // The times depend on that of the first write. The next holder starts last, because failed attempts use up tokens.
     let schedule = |write_ns: i64| {

@@ -271,27 +271,27 @@ fn test_of(faults: &[Fault], replaced_after_ns: Option<i64>) -> Option<Test> {
         !is_client(&fault.target)
             && !matches!(fault.target, Target::Some { share: Share::Majority | Share::All, .. })
     };
-    let is_crash = |fault: &&Fault| matches!(fault.what, K::Kill | K::PowerOff | K::Terminate);
-    let is_between_servers = |fault: &Fault| match &fault.what {
+    let is_crash = |fault: &&Fault| matches!(fault.kind, K::Kill | K::PowerOff | K::Terminate);
+    let is_between_servers = |fault: &Fault| match &fault.kind {
         K::Cut { to, .. } => is_one_server(fault) && !is_client(to),
         K::Isolate => is_one_server(fault),
         _ => false,
     };
     let crashes = Vec::from_iter(faults.iter().filter(is_crash));
     let is_replaced =
-        |crash: &Fault| replaced_after_ns.is_some_and(|ns| crash.lasts_ns.is_none_or(|down| down > ns));
+        |crash: &Fault| replaced_after_ns.is_some_and(|ns| crash.duration_ns.is_none_or(|down| down > ns));
     // A failover is the crash of one server for long enough to be replaced. Its replication may fail too.
     let is_failover = |crash: &Fault| {
         is_replaced(crash) && faults.iter().all(|fault| fault == crash || is_between_servers(fault))
     };
-    let pauses_client = |fault: &Fault| matches!(fault.what, K::Pause { .. }) && is_client(&fault.target);
+    let pauses_client = |fault: &Fault| matches!(fault.kind, K::Pause { .. }) && is_client(&fault.target);
     match crashes[..] {
         _ if faults.is_empty() => None,
         [] if faults.iter().all(pauses_client) => Some(Test::Pause),
-        [] if faults.iter().all(|fault| matches!(fault.what, K::ClockStep { .. })) => Some(Test::ClockStep),
+        [] if faults.iter().all(|fault| matches!(fault.kind, K::ClockStep { .. })) => Some(Test::ClockStep),
         [crash] if !is_one_server(crash) => None,
         [crash] if is_failover(crash) => Some(Test::Failover),
-        [crash] if faults.len() == 1 && crash.what == K::PowerOff => Some(Test::PowerLoss),
+        [crash] if faults.len() == 1 && crash.kind == K::PowerOff => Some(Test::PowerLoss),
         _ => None,
     }
 }

@@ -37,7 +37,7 @@ pub(super) fn overlaps(hunt: &Hunt, base: &HuntTrial, restarts_ledger: bool) -> 
         let calm = HuntTrial { faults: Vec::new(), ..base.clone() };
         if let Some(ns) = write_sent_ns(hunt, &calm, write) {
             let faults =
-                base.faults.iter().map(|fault| Fault { when: Trigger::Time { ns }, ..fault.clone() });
+                base.faults.iter().map(|fault| Fault { trigger: Trigger::Time { ns }, ..fault.clone() });
             trials.extend(overlap(
                 hunt,
                 &HuntTrial { faults: faults.collect(), ..calm },
@@ -54,21 +54,25 @@ pub(super) fn overlaps(hunt: &Hunt, base: &HuntTrial, restarts_ledger: bool) -> 
 /// With `restarts_ledger`, the ledger also restarts between the next holder's read and the stale write, so that a fence
 /// in memory forgets its highest token.
 pub(super) fn overlap(hunt: &Hunt, base: &HuntTrial, write: i64, restarts_ledger: bool) -> Option<HuntTrial> {
-    let pause =
-        |write, ns| Fault { what: PAUSE, target: holder(), when: before_write(write), lasts_ns: Some(ns) };
+    let pause = |write, ns| Fault {
+        kind: PAUSE,
+        target: holder(),
+        trigger: before_write(write),
+        duration_ns: Some(ns),
+    };
     let with = |faults: &[Fault]| {
         hunt.if_valid(HuntTrial { faults: [&base.faults, faults].concat(), ..base.clone() })
     };
     let sent_ns = |trial: &HuntTrial| write_sent_ns(hunt, trial, write);
     // While the first holder is paused, the next one's write takes its place in the count.
-    let longest_fault_ns = base.faults.iter().filter_map(|fault| fault.lasts_ns).max().unwrap_or(0);
+    let longest_fault_ns = base.faults.iter().filter_map(|fault| fault.duration_ns).max().unwrap_or(0);
     let endless = pause(write, longest_fault_ns + 4 * base[Knob::Lease].high + TAKEOVER_NS);
     let next_write_ns = sent_ns(&with(&[endless])?)?;
     let wait_ns = next_write_ns - sent_ns(&with(&[])?)?;
     let mut faults = vec![pause(write, wait_ns.max(0) + STEP_NS), pause(write + 1, 2 * STEP_NS)];
     if restarts_ledger {
-        let (target, when) = (Target::Node(LEDGER.to_owned()), Trigger::Time { ns: next_write_ns });
-        faults.push(Fault { what: FaultKind::Kill, target, when, lasts_ns: Some(STEP_NS / 3) });
+        let (target, trigger) = (Target::Node(LEDGER.to_owned()), Trigger::Time { ns: next_write_ns });
+        faults.push(Fault { kind: FaultKind::Kill, target, trigger, duration_ns: Some(STEP_NS / 3) });
     }
     with(&faults)
 }
@@ -90,14 +94,14 @@ pub(super) fn late_commits(hunt: &Hunt) -> Option<HuntTrial> {
         Vec::from_iter(messages.iter().filter(|message| message.op == write.op && message.is_request));
     let server = Target::Node(output.header.nodes[requests.last()?.server.0 as usize].clone());
     let hold = |attempt: i64| Fault {
-        what: FaultKind::HoldMessage { to: server.clone() },
+        kind: FaultKind::HoldMessage { to: server.clone() },
         target: holder(),
-        when: Trigger::Event {
+        trigger: Trigger::Event {
             name: "write-request".to_owned(),
             occurrence: attempt * requests.len() as i64,
             after_ns: 0,
         },
-        lasts_ns: Some(calm[Knob::Timeout].high * 3 / 2),
+        duration_ns: Some(calm[Knob::Timeout].high * 3 / 2),
     };
     hunt.if_valid(HuntTrial { faults: vec![hold(1), hold(2)], ..calm.clone() })
 }

@@ -71,7 +71,7 @@ impl Defect {
         match self {
             Defect::FailsWithoutFault | Defect::CorruptsData => Exit::Safety,
             Defect::StallsWithoutFault | Defect::Stalls | Defect::LongOutage => Exit::Liveness,
-            Defect::InternalError => Exit::OurFault,
+            Defect::InternalError => Exit::InternalError,
             _ => Exit::Inconclusive,
         }
     }
@@ -142,7 +142,7 @@ impl Searched {
     pub fn outcome(self) -> Outcome {
         let untested = |why: &str| Outcome::Inconclusive(why.to_owned());
         match self.hunt {
-            Some(Exit::OurFault) => untested("the search hit an internal error"),
+            Some(Exit::InternalError) => untested("the search hit an internal error"),
             _ if self.has_loss || self.hunt == Some(Exit::Safety) => Outcome::Corrupted,
             _ if self.has_bad_tokens => Outcome::BadToken,
             Some(Exit::AsExpected) => Outcome::NoneSeen,
@@ -213,7 +213,7 @@ impl<'a> Evidence<'a> {
             (Defect::Unreproduced, is_unreproduced),
             (Defect::MarginalOutage, self.outages().any(is_marginal)),
             (Defect::Untested, is_untested),
-            (Defect::InternalError, searched.hunt == Some(Exit::OurFault)),
+            (Defect::InternalError, searched.hunt == Some(Exit::InternalError)),
         ];
         all.into_iter().filter_map(|(defect, applies)| applies.then_some(defect)).collect()
     }
@@ -367,7 +367,7 @@ impl<'a> Evidence<'a> {
     /// Returns the premises of the results: what the tests assumed or left out, and the team must confirm.
     pub fn conditions(&self) -> Vec<Condition> {
         let (design, lock) = (self.design, self.design.row().lock);
-        let is_colocated = lock.data != DataPlacement::Elsewhere;
+        let is_colocated = lock.data != DataPlacement::Separate;
         // In these cases the runs gave the data a server that loses nothing, which the real one may not be.
         let assumes_durable_storage = design.may_share_servers() && !design.shares_servers()
             || design.sets_data("separate")

@@ -113,7 +113,7 @@ impl DesignOutcome {
             Exit::AsExpected => Status::Passed,
             Exit::Safety | Exit::Liveness => Status::Failed,
             Exit::Inconclusive => Status::Inconclusive,
-            Exit::BadInput | Exit::OurFault => Status::Error,
+            Exit::BadInput | Exit::InternalError => Status::Error,
             Exit::Interrupted => Status::Unfinished,
         }
     }

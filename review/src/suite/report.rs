@@ -110,7 +110,7 @@ pub(crate) fn problems(verdict: &Verdict, program: &Program) -> Vec<(String, Opt
         );
         (message, replay(failure.row, failure.example))
     });
-    let internal = verdict.own_faults().into_iter().map(|fault| {
+    let internal = verdict.internal_errors().into_iter().map(|fault| {
         let replay = fault.example.and_then(|(row, example)| replay(row, Some(example)));
         (fault.message, replay)
     });

@@ -91,7 +91,7 @@ impl Experiments<'_> {
             let run = Rerun::of(config)?;
             tally.failures += u64::from(self.symptom.shows_in(&run));
             tally.parties.extend(run.result.analysis.findings.iter().map(|finding| finding.blame.party()));
-            tally.has_fired |= !run.result.struck.contains(&false);
+            tally.has_fired |= !run.result.fired.contains(&false);
         }
         Some(tally)
     }
@@ -167,8 +167,8 @@ impl Experiments<'_> {
             if default.span == given.span || reset.conflict(row).is_some() {
                 continue;
             }
-            let RunConfig { turn, make_fence, .. } = *config;
-            let base = RunConfig { turn, make_fence, ..reset.run_config(row, config.seed) };
+            let RunConfig { reseed, make_fence, .. } = *config;
+            let base = RunConfig { reseed, make_fence, ..reset.run_config(row, config.seed) };
             match self.tally(&base, faults, self.threshold)? {
                 Tally { failures, .. } if failures == self.threshold => current = reset,
                 // A setting that only lets a run last until its faults is no cause.
@@ -232,7 +232,7 @@ impl Attribution {
         let faults = |subset: &[usize]| -> Vec<_> {
             subset.iter().map(|index| run.config.faults[*index].clone()).collect()
         };
-        let fired: Subset = harmless.iter().copied().filter(|index| run.result.struck[*index]).collect();
+        let fired: Subset = harmless.iter().copied().filter(|index| run.result.fired[*index]).collect();
         Some(Attribution {
             causes: groups.iter().map(|group| faults(group)).collect(),
             harmless: faults(&fired),
@@ -250,9 +250,9 @@ impl Attribution {
 /// faults that fire in a run that is reseeded just after the finding.
 fn faults_before(run: Baseline<'_>, finding: &Finding) -> Option<Subset> {
     let at = Duration::from_nanos(finding.time_ns + 1);
-    let turn = run.config.turn.filter(|turn| turn.at < at).or(Some(Reseed { at, luck: 1 }));
-    let result = Rerun::of(RunConfig { turn, ..run.config.clone() })?.result;
-    Some((0..run.config.faults.len()).filter(|position| result.struck[*position]).collect())
+    let reseed = run.config.reseed.filter(|reseed| reseed.at < at).or(Some(Reseed { at, seed: 1 }));
+    let result = Rerun::of(RunConfig { reseed, ..run.config.clone() })?.result;
+    Some((0..run.config.faults.len()).filter(|position| result.fired[*position]).collect())
 }
 
 /// Moves the blame of a finding to a party that is still blamed without the harmless faults. `parties` are

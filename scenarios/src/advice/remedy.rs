@@ -113,7 +113,7 @@ impl Remedy {
     ) -> Remedy {
         let (candidates, mut fixes, mut futile) = (distinct(candidates), Vec::new(), Vec::new());
         // A fix may end the run before a harmless fault is due, so only the needed faults have to fire again.
-        let result = case.run.map(|run| SeedResult { struck: case.needed_faults(), ..run.result.clone() });
+        let result = case.run.map(|run| SeedResult { fired: case.needed_faults(), ..run.result.clone() });
         let run = case.run.zip(result.as_ref()).map(|(run, result)| Baseline { result, ..run });
         for change in &candidates {
             match run.map(|run| run.trial(change, goal, case.liveness.as_ref())) {
@@ -293,7 +293,9 @@ fn current_fence(case: &Case<'_>, finding: &Finding) -> FenceMode {
 fn fences(case: &Case<'_>, finding: &Finding, modes: &[FenceMode]) -> Vec<Change> {
     let helps = match finding.kind {
         FindingKind::Overlap => &[],
-        FindingKind::DoubleDebit if case.workload.harm == Harm::DoubleDebits => sound_fences(case.workload),
+        FindingKind::DoubleDebit if case.workload.anomaly == Harm::DoubleDebits => {
+            sound_fences(case.workload)
+        }
         _ => modes,
     };
     let has_tokens = case.lock(finding.lock).is_none_or(|lock| lock.tokens != TokenOrigin::None);

@@ -92,7 +92,7 @@ impl Scenario {
         );
         notes.extend(self.ineffective_setting_notes(&locks));
         let misses_data = |lock: &&'static LockInfo| {
-            let placed = LockInfo { data: DataPlacement::Beside, ..**lock };
+            let placed = LockInfo { data: DataPlacement::Colocated, ..**lock };
             self.faults_of(lock).iter().any(|fault| misses_ledger(fault, &placed))
                 && self.shares_servers(lock)
         };

@@ -46,8 +46,7 @@ impl Number {
     }
 
     /// Returns the largest value that can be drawn.
-    #[doc(alias = "max")]
-    pub fn most(&self) -> i64 {
+    pub fn max(&self) -> i64 {
         self.spans.iter().map(|span| span.high).max().expect("a number has a span")
     }
 
@@ -55,7 +54,7 @@ impl Number {
     fn written(&self, kind: Kind) -> String {
         let least = self.spans.iter().map(|span| span.low).min().expect("a number has a span");
         match self.spans.as_slice() {
-            [] | [_, _, _, ..] => Span { low: least, high: self.most() }.written(kind),
+            [] | [_, _, _, ..] => Span { low: least, high: self.max() }.written(kind),
             few => few.iter().map(|span| span.written(kind)).collect::<Vec<_>>().join(" or "),
         }
     }
@@ -68,9 +67,9 @@ pub(crate) fn exactly(fault: &Fault) -> Template {
 
 /// Returns `true` if two time-triggered faults differ only in their time.
 pub(crate) fn is_again(fault: &Template, other: &Template) -> bool {
-    let is_timed = |template: &Template| matches!(template.when, Trigger::Time { .. });
-    let is_same = Template { when: other.when.clone(), ..fault.clone() } == *other;
-    is_same && fault.when != other.when && is_timed(fault) && is_timed(other)
+    let is_timed = |template: &Template| matches!(template.trigger, Trigger::Time { .. });
+    let is_same = Template { trigger: other.trigger.clone(), ..fault.clone() } == *other;
+    is_same && fault.trigger != other.trigger && is_timed(fault) && is_timed(other)
 }
 
 /// Instantiates a template, calling `draw` for each number.

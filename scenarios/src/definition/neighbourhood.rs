@@ -37,7 +37,7 @@ pub(super) fn vary(config: &mut RunConfig) {
     let common_ns = offset_ns(stream, job_ns);
     for fault in &mut config.faults {
         if !is_stretched || one_in(2, stream) {
-            shift(&mut fault.when, common_ns, job_ns, stream);
+            shift(&mut fault.trigger, common_ns, job_ns, stream);
         }
         if is_stretched {
             // A fault must be able to outlast the lease, and any timer that delays the takeover further.
@@ -69,11 +69,11 @@ fn longest_timer(config: &RunConfig) -> Duration {
 
 /// Divides the delay and the duration of a fault, which then also fits into a job that has become shorter.
 fn compress(fault: &mut Fault, divisor: i64) {
-    match &mut fault.when {
+    match &mut fault.trigger {
         Trigger::Time { ns } | Trigger::Event { after_ns: ns, .. } => *ns /= divisor,
         Trigger::Point { .. } => {}
     }
-    fault.lasts_ns = fault.lasts_ns.map(|lasts_ns| lasts_ns / divisor);
+    fault.duration_ns = fault.duration_ns.map(|lasts_ns| lasts_ns / divisor);
 }
 
 /// Draws an offset of up to `most_ns` in either direction. Each of four orders of magnitude is equally likely.
@@ -105,8 +105,8 @@ fn shift(trigger: &mut Trigger, common_ns: i64, most_ns: i64, stream: &mut RngSt
 
 /// Adds `more_ns` to the duration of a fault, and to the size of a clock step in its own direction.
 fn stretch(fault: &mut Fault, more_ns: i64) {
-    if let FaultKind::ClockStep { by_ns } = &mut fault.what {
+    if let FaultKind::ClockStep { by_ns } = &mut fault.kind {
         *by_ns += by_ns.signum() * more_ns;
     }
-    fault.lasts_ns = fault.lasts_ns.map(|lasts_ns| lasts_ns.saturating_add(more_ns));
+    fault.duration_ns = fault.duration_ns.map(|lasts_ns| lasts_ns.saturating_add(more_ns));
 }

@@ -58,9 +58,9 @@ impl Scenario {
 /// Yields, for each number of a fault in the order of [`Fault::map`], whether it is a duration.
 fn durations<N>(fault: &Fault<N>) -> impl Iterator<Item = bool> + use<N> {
     let is_duration = |key: Key| matches!(key.value, Value::Number(bound) if bound.kind == Kind::Duration);
-    let of_kind = kinds::of(&fault.what).numbers().into_iter().map(is_duration);
+    let of_kind = kinds::of(&fault.kind).numbers().into_iter().map(is_duration);
     // A point has an occurrence, and an event has an occurrence and a delay.
-    let of_trigger: &[bool] = match fault.when {
+    let of_trigger: &[bool] = match fault.trigger {
         Trigger::Time { .. } => &[true],
         Trigger::Point { .. } => &[false],
         Trigger::Event { .. } => &[false, true],

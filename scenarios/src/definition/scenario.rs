@@ -187,8 +187,7 @@ impl Scenario {
     }
 
     /// Returns the description, with the current parameter values filled in.
-    #[doc(alias = "description")]
-    pub fn story(&self) -> String {
+    pub fn description(&self) -> String {
         template::filled(&self.description, &self.parameters)
     }
 
@@ -307,7 +306,7 @@ impl Scenario {
     /// Returns `true` if an override changes how a lock or its client works, which the length of a lease does not, or
     /// leaves the lock without contention.
     pub(crate) fn has_override_against(&self, lock: &LockInfo) -> bool {
-        let can_move_data = lock.data == DataPlacement::Elsewhere && lock.profile().can_hold_data;
+        let can_move_data = lock.data == DataPlacement::Separate && lock.profile().can_hold_data;
         let bears_on_lock = |given: &&Parameter| {
             given.name != "lease"
                 && (given.name != DATA.name || can_move_data)

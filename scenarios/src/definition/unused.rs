@@ -28,7 +28,7 @@ const fn for_ticks(name: &'static str) -> PartialUse {
     PartialUse {
         name,
         reason: "it needs the tick workload",
-        is_used_by: |row| row.workload.pace == Pace::AtEachTick,
+        is_used_by: |row| row.workload.pace == Pace::Scheduled,
     }
 }
 
@@ -39,17 +39,17 @@ const PARTIAL_USES: [PartialUse; 6] = [
     PartialUse {
         name: "restart",
         reason: "a restarted client of the tick workload waits for the next tick",
-        is_used_by: |row| row.workload.pace != Pace::AtEachTick,
+        is_used_by: |row| row.workload.pace != Pace::Scheduled,
     },
     PartialUse {
         name: "attempts",
         reason: "it needs the ledger or invoice workload",
-        is_used_by: |row| row.workload.pace == Pace::OneAfterTheOther && !row.workload.elects_leader(),
+        is_used_by: |row| row.workload.pace == Pace::Sequential && !row.workload.elects_leader(),
     },
     PartialUse {
         name: "fsync",
         reason: "the data is not in a separate ledger",
-        is_used_by: |row| row.lock.data == DataPlacement::Elsewhere,
+        is_used_by: |row| row.lock.data == DataPlacement::Separate,
     },
 ];
 
@@ -166,9 +166,9 @@ pub(crate) struct ScheduledEvent {
 }
 
 /// Returns `true` for a fault that never has an effect, because its length or its size is always zero.
-pub(crate) fn is_empty(Template { what, lasts_ns, .. }: &Template) -> bool {
+pub(crate) fn is_empty(Template { kind, duration_ns, .. }: &Template) -> bool {
     let is_zero = |number: &Number| number.spans.iter().all(|span| *span == Span::exactly(0));
-    let has_no_size = match what {
+    let has_no_size = match kind {
         FaultKind::ClockRate { wall_ppm, monotonic_ppm } => is_zero(wall_ppm) && is_zero(monotonic_ppm),
         FaultKind::ReorderPackets { percent, by_ns } => is_zero(percent) || is_zero(by_ns),
         FaultKind::ClockStep { by_ns: size }
@@ -183,8 +183,8 @@ pub(crate) fn is_empty(Template { what, lasts_ns, .. }: &Template) -> bool {
     };
     // A process loses its state even if its restart is immediate.
     let restarts = matches!(
-        what,
+        kind,
         FaultKind::Terminate | FaultKind::Kill | FaultKind::PowerOff | FaultKind::RestoreBackup
     );
-    has_no_size || !restarts && lasts_ns.as_ref().is_some_and(is_zero)
+    has_no_size || !restarts && duration_ns.as_ref().is_some_and(is_zero)
 }

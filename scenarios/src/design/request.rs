@@ -138,7 +138,7 @@ impl Design {
         let (name, title) = (lock.name, storage.title());
         // The owner of an API can add any check, although a review cannot advise that.
         let checks_tokens = storage == Storage::Http || storage.fences().contains(&FenceMode::ReadWrite);
-        let why = if lock.data != DataPlacement::Elsewhere && server_of(lock) != Some(storage) {
+        let why = if lock.data != DataPlacement::Separate && server_of(lock) != Some(storage) {
             format!(
                 "{name} keeps the data in the lock's own store, not in {title}\n{}",
                 for_external_data(lock)
@@ -185,7 +185,7 @@ impl Design {
             _ if self.sets_data("shared") => Err(ExperimentError::Invalid(
                 "data=shared keeps the data on the lock's servers, so the storage is not separate\nomit one of the two".to_owned(),
             )),
-            lock if lock.data == DataPlacement::Elsewhere => Ok(Design { is_separate: true, ..self }),
+            lock if lock.data == DataPlacement::Separate => Ok(Design { is_separate: true, ..self }),
             lock => Err(ExperimentError::Invalid(format!(
                 "{} keeps the data in the lock's own store, so the storage is not separate\n{}",
                 lock.name,
@@ -262,7 +262,7 @@ impl Design {
             Change::Set(..) | Change::All(_) => row,
         });
         let Design { scenario, .. } = Design::new(&self.scenario, row).ok()?;
-        let is_separate = self.is_separate && row.lock.data == DataPlacement::Elsewhere;
+        let is_separate = self.is_separate && row.lock.data == DataPlacement::Separate;
         // The data stays where the old lock implied that it is.
         let storage = self.storage();
         let design = Design { row, scenario, is_separate, storage, ..self.clone() };
@@ -350,7 +350,7 @@ pub fn default_workload(
     locks: &[&LockInfo],
     storage: Option<Storage>,
 ) -> Option<&'static str> {
-    let scheduled = WORKLOADS.iter().find(|workload| workload.pace == Pace::AtEachTick)?;
+    let scheduled = WORKLOADS.iter().find(|workload| workload.pace == Pace::Scheduled)?;
     let has_schedule = locks.iter().any(|lock| lock.is_scheduler())
         || overrides(settings).any(|setting| is_of_schedule(&setting.name));
     if has_schedule { Some(scheduled.name) } else { storage?.default_workload() }
@@ -360,9 +360,9 @@ pub fn default_workload(
 /// would not have the job's failures.
 pub(crate) fn check_fences(filter: &RowFilter) -> Result<(), String> {
     let workloads = filter.workloads.iter().filter_map(|name| catalogue::workload(name));
-    for scheduled in workloads.filter(|workload| workload.pace == Pace::AtEachTick) {
+    for scheduled in workloads.filter(|workload| workload.pace == Pace::Scheduled) {
         let mut fences = filter.fences.iter().filter_map(|name| catalogue::fence(name));
-        if let Some(fence) = fences.find(|fence| !scheduled.can_have(*fence)) {
+        if let Some(fence) = fences.find(|fence| !scheduled.supports(*fence)) {
             return Err(format!(
                 "fence {} cannot protect a scheduled job, because it accepts a second run that follows the first\n\
                  use fence idempotency, with the period as the key, or no fence. If a second run does no harm, use \
@@ -377,7 +377,7 @@ pub(crate) fn check_fences(filter: &RowFilter) -> Result<(), String> {
 
 /// Returns `true` if a job ends with a call to a service, and the fence is one that the service does not see.
 fn is_call_unchecked(workload: &WorkloadInfo, fence: FenceMode) -> bool {
-    workload.harm == Harm::DoubleDebits && fence != FenceMode::Off && !fence.promise().keys
+    workload.anomaly == Harm::DoubleDebits && fence != FenceMode::Off && !fence.promise().keys
 }
 
 fn is_of_schedule(parameter: &str) -> bool {

@@ -14,11 +14,11 @@ use crate::definition::unused::is_empty;
 /// Returns, for each fault of a run, whether it counts as fired. `is_finished` says whether all work was done.
 pub(super) fn fired(config: &RunConfig, output: &RunOutput, is_finished: bool) -> Vec<bool> {
     let mut fired = if hit_only_idle_nodes(config, output) {
-        vec![false; output.struck.len()]
+        vec![false; output.faults_fired.len()]
     } else if is_finished {
         fired_in_time(&config.faults, output)
     } else {
-        output.struck.clone()
+        output.faults_fired.clone()
     };
     // A range or a list can draw a length or size of zero.
     for (has_fired, fault) in fired.iter_mut().zip(&config.faults) {
@@ -43,11 +43,11 @@ fn fired_in_time(faults: &[Fault], output: &RunOutput) -> Vec<bool> {
     let end_ns = last_activity_ns(&output.entries);
     // A fault whose time is unknown is trusted to have fired in time.
     let is_timely = |fault: &&Fault| effect_ns(fault, &output.entries).is_none_or(|ns| ns <= end_ns);
-    let fired = || faults.iter().zip(output.struck.iter().copied());
+    let fired = || faults.iter().zip(output.faults_fired.iter().copied());
     let timely: Vec<&Fault> =
         fired().filter(|(_, fired)| *fired).map(|(fault, _)| fault).filter(is_timely).collect();
     let is_repetition =
-        |a: &Fault, b: &Fault| kinds::of(&a.what).name == kinds::of(&b.what).name && a.target == b.target;
+        |a: &Fault, b: &Fault| kinds::of(&a.kind).name == kinds::of(&b.kind).name && a.target == b.target;
     fired().map(|(fault, fired)| fired && timely.iter().any(|other| is_repetition(fault, other))).collect()
 }
 
@@ -62,8 +62,8 @@ pub(super) fn last_activity_ns(entries: &[Entry]) -> u64 {
 /// Returns when a fault was due to take effect, or `None` if the history does not show it.
 fn effect_ns(fault: &Fault, entries: &[Entry]) -> Option<u64> {
     // This fault only takes a backup when it begins. Its effect is the restore at its end.
-    let delay_ns = fault.lasts_ns.filter(|_| fault.what == FaultKind::RestoreBackup).unwrap_or(0);
-    start_ns(&fault.when, entries)?.checked_add_signed(delay_ns)
+    let delay_ns = fault.duration_ns.filter(|_| fault.kind == FaultKind::RestoreBackup).unwrap_or(0);
+    start_ns(&fault.trigger, entries)?.checked_add_signed(delay_ns)
 }
 
 /// Returns when a trigger was due, or `None` if the history does not show it.

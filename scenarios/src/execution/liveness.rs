@@ -144,7 +144,7 @@ fn recovery(
     let is_livelock = stopped_ns.is_some_and(|stopped_ns| {
         let tried_until_ns = match config.workload.pace {
             // A failed tick is not retried, so a schedule can be over long before the run is.
-            Pace::AtEachTick => last_ns(entries, is_acquired).unwrap_or(0),
+            Pace::Scheduled => last_ns(entries, is_acquired).unwrap_or(0),
             _ => stopped_ns,
         };
         healthy_ns(progress_ns, tried_until_ns).saturating_sub(two_jobs_ns) > allowance_ns

@@ -22,8 +22,8 @@ pub(crate) fn is_resource(header: &Header, node: NodeId) -> bool {
 /// service that the workload never calls. `data` is `None` if only the history is known.
 pub(crate) fn idle(header: &Header, workload: &WorkloadInfo, data: Option<DataPlacement>) -> Vec<NodeId> {
     let is_idle = |name: &String| match header.resources.iter().find(|resource| resource.name == *name) {
-        Some(ledger) => ledger.with_lock || data.is_some_and(|data| data != DataPlacement::Elsewhere),
-        None => workload.aims().nodes.iter().all(|used| used.name != name),
+        Some(ledger) => ledger.with_lock || data.is_some_and(|data| data != DataPlacement::Separate),
+        None => workload.fault_targets().nodes.iter().all(|used| used.name != name),
     };
     let resources = (0..).map(NodeId).zip(&header.nodes).filter(|(node, _)| is_resource(header, *node));
     resources.filter(|(_, name)| is_idle(name)).map(|(node, _)| node).collect()

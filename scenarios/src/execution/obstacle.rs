@@ -35,23 +35,19 @@ pub enum Obstacle {
     /// A node died and did not restart.
     Dead(String),
     /// A node was paused and never resumed.
-    #[doc(alias = "Paused")]
-    Stopped(String),
+    Paused(String),
     /// A node stayed blocked by a computation.
     Busy(String),
     /// A node stayed partitioned.
-    #[doc(alias = "Partitioned")]
-    CutOff(String),
+    Partitioned(String),
     /// The link from the first node to the second never healed.
     Link(String, String),
     /// A client abandoned a job after this many attempts.
     Attempts(u32),
     /// A client abandoned a job because a service did not respond.
-    #[doc(alias = "NoResponse")]
-    NoAnswer,
+    NoResponse,
     /// A client abandoned a job because a service rejected its request.
-    #[doc(alias = "Rejected")]
-    Refused,
+    Rejected,
     /// The run hit this time limit.
     Limit(String),
 }
@@ -65,8 +61,8 @@ impl Obstacle {
             Event::GiveUp(GiveUp { reason: GiveUpReason::Attempts, .. }) => {
                 Some(Obstacle::Attempts(config.attempts))
             }
-            Event::GiveUp(GiveUp { reason: GiveUpReason::NoAnswer, .. }) => Some(Obstacle::NoAnswer),
-            Event::GiveUp(GiveUp { reason: GiveUpReason::Refused, .. }) => Some(Obstacle::Refused),
+            Event::GiveUp(GiveUp { reason: GiveUpReason::NoAnswer, .. }) => Some(Obstacle::NoResponse),
+            Event::GiveUp(GiveUp { reason: GiveUpReason::Refused, .. }) => Some(Obstacle::Rejected),
             _ => None,
         }));
         if end_of_work(config, output) == RunEnd::TimeLimit || holds_back_client(config, output) {
@@ -87,7 +83,7 @@ pub(crate) fn holds_back_client(config: &RunConfig, output: &RunOutput) -> bool 
         return false;
     }
     let has_temporary = |is_kind: fn(&FaultKind) -> bool| {
-        config.faults.iter().any(|fault| fault.lasts_ns.is_some() && is_kind(&fault.what))
+        config.faults.iter().any(|fault| fault.duration_ns.is_some() && is_kind(&fault.kind))
     };
     let is_client = |name: &String| {
         output
@@ -101,7 +97,7 @@ pub(crate) fn holds_back_client(config: &RunConfig, output: &RunOutput) -> bool 
             .is_some()
     };
     let may_write_later = |obstacle: &Obstacle| match obstacle {
-        Obstacle::Stopped(node) | Obstacle::Busy(node) if is_client(node) => {
+        Obstacle::Paused(node) | Obstacle::Busy(node) if is_client(node) => {
             has_temporary(|kind| matches!(kind, FaultKind::Pause { .. } | FaultKind::Busy))
         }
         // A restarted client writes only if it redoes its job.
@@ -109,7 +105,7 @@ pub(crate) fn holds_back_client(config: &RunConfig, output: &RunOutput) -> bool 
             has_temporary(|kind| matches!(kind, FaultKind::Kill | FaultKind::PowerOff | FaultKind::Terminate))
         }
         // A write that got no response may still arrive once the link heals.
-        Obstacle::CutOff(node) | Obstacle::Link(node, _) if is_client(node) => {
+        Obstacle::Partitioned(node) | Obstacle::Link(node, _) if is_client(node) => {
             has_temporary(is_in_network) && has_indeterminate_write()
         }
         _ => false,
@@ -161,7 +157,7 @@ fn unhealed(output: &RunOutput) -> Vec<Obstacle> {
                 nodes.insert(*node, Obstacle::Dead);
             }
             Nemesis::Stop { node, .. } => {
-                nodes.insert(*node, Obstacle::Stopped);
+                nodes.insert(*node, Obstacle::Paused);
             }
             Nemesis::Busy { node } => {
                 nodes.insert(*node, Obstacle::Busy);
@@ -185,7 +181,7 @@ fn unhealed(output: &RunOutput) -> Vec<Obstacle> {
     let isolated =
         links.first().and_then(|&(from, to)| [from, to].into_iter().find(|&node| touches_all(node)));
     match isolated.filter(|_| links.len() > 2) {
-        Some(node) => obstacles.push(Obstacle::CutOff(name(node))),
+        Some(node) => obstacles.push(Obstacle::Partitioned(name(node))),
         None => obstacles.extend(links.iter().map(|&(from, to)| Obstacle::Link(name(from), name(to)))),
     }
     obstacles
@@ -198,15 +194,15 @@ impl fmt::Display for Obstacle {
                 write!(f, "the work takes {work}, the lease is {lease}, and nothing renews it")
             }
             Obstacle::Dead(node) => write!(f, "{node} died and did not restart"),
-            Obstacle::Stopped(node) => write!(f, "{node} was paused and never resumed"),
+            Obstacle::Paused(node) => write!(f, "{node} was paused and never resumed"),
             Obstacle::Busy(node) => write!(f, "{node} stayed blocked by a computation"),
-            Obstacle::CutOff(node) => write!(f, "{node} stayed partitioned"),
+            Obstacle::Partitioned(node) => write!(f, "{node} stayed partitioned"),
             Obstacle::Link(from, to) => write!(f, "the link from {from} to {to} never healed"),
             Obstacle::Attempts(number) => {
                 write!(f, "a client abandoned its job after {number}\u{a0}attempts")
             }
-            Obstacle::NoAnswer => write!(f, "a client abandoned its job because a service did not respond"),
-            Obstacle::Refused => {
+            Obstacle::NoResponse => write!(f, "a client abandoned its job because a service did not respond"),
+            Obstacle::Rejected => {
                 write!(f, "a client abandoned its job because a service rejected its request")
             }
             Obstacle::Limit(limit) => write!(f, "the run hit the time limit of {limit}"),
@@ -254,13 +250,13 @@ mod tests {
 
     #[test]
     fn permanent_faults_are_obstacles() {
-        let with = |what: FaultKind, lasts_ns: Option<i64>| {
+        let with = |kind: FaultKind, duration_ns: Option<i64>| {
             let target = Target::Node("client-2".to_owned());
-            let fault = Fault { what, target, when: Trigger::Time { ns: 1_000_000_000 }, lasts_ns };
+            let fault = Fault { kind, target, trigger: Trigger::Time { ns: 1_000_000_000 }, duration_ns };
             messages(&RunConfig { faults: vec![fault], ..config("redis") })
         };
-        let has = |what: FaultKind, expected: &str| {
-            let messages = with(what, None);
+        let has = |kind: FaultKind, expected: &str| {
+            let messages = with(kind, None);
             assert!(messages.iter().any(|message| message == expected), "{messages:?}");
         };
         has(FaultKind::Kill, "client-2 died and did not restart");

@@ -21,7 +21,7 @@ use hdrhistogram::Histogram;
 
 use crate::definition::expectation::{Count, Party};
 use crate::definition::fault::Template;
-use crate::definition::fault::strike::{Strikes, can_strike, is_for_another_row};
+use crate::definition::fault::strike::{Strikes, can_fire, is_for_another_row};
 use crate::definition::scenario::{Row, Scenario};
 use crate::definition::unused::{ScheduledEvent, is_empty};
 use crate::execution::accepted::Accepted;
@@ -102,8 +102,7 @@ pub struct RowResult {
     pub(crate) undersized: Option<Undersized>,
     pub(crate) availability: AvailabilityTally,
     /// Runs that hit the time limit.
-    #[doc(alias = "timed_out")]
-    pub cut_off: u64,
+    pub timed_out: u64,
     /// The liveness failures in which clients could not obtain the lock, as opposed to livelocks.
     pub(crate) stuck_seeds: u64,
     /// The number of failed or unfinished runs in which each obstacle occurred.
@@ -111,8 +110,7 @@ pub struct RowResult {
     /// Planned jobs over all seeds.
     pub planned_jobs: u64,
     /// Lost or double debits as a share of the finished jobs.
-    #[doc(alias = "anomalies")]
-    pub harmed: Share,
+    pub anomalies: Share,
     /// Accepted writes and charges, over all seeds.
     pub writes_applied: u64,
     /// Whether every resource left a record in every seed.
@@ -151,9 +149,9 @@ impl RowResult {
     pub fn empty(scenario: &Scenario, row: Row) -> Self {
         // A fault that cannot fire is excused only if the file means it for another row.
         let is_impossible =
-            |fault: &Template| can_strike(fault, row).is_err() && !is_for_another_row(fault, row, scenario);
-        let tests_nothing = |fault| is_empty(fault) && can_strike(fault, row).is_ok();
-        let strikes = |fault: &Template| Strikes { applies: can_strike(fault, row).is_ok(), runs: 0 };
+            |fault: &Template| can_fire(fault, row).is_err() && !is_for_another_row(fault, row, scenario);
+        let tests_nothing = |fault| is_empty(fault) && can_fire(fault, row).is_ok();
+        let strikes = |fault: &Template| Strikes { applies: can_fire(fault, row).is_ok(), runs: 0 };
         RowResult {
             empty_fault: scenario.faults_of(row.lock).iter().position(tests_nothing),
             impossible_fault: scenario.faults_of(row.lock).iter().position(is_impossible),
@@ -186,13 +184,13 @@ impl RowResult {
             has_expired_lease: false,
             undersized: None,
             availability: AvailabilityTally::default(),
-            cut_off: 0,
+            timed_out: 0,
             relevant_runs: 0,
             complete_runs: 0,
             stuck_seeds: 0,
             obstacles: BTreeMap::new(),
             planned_jobs: 0,
-            harmed: Share::default(),
+            anomalies: Share::default(),
             writes_applied: 0,
             data_known: true,
             blame: [0; Party::ALL.len()],
@@ -212,7 +210,7 @@ impl RowResult {
         let analysis = &run.analysis;
         self.seeds += 1;
         self.linearizability.add(run, linearizability);
-        for (strikes, struck) in self.faults.iter_mut().zip(&run.struck) {
+        for (strikes, struck) in self.faults.iter_mut().zip(&run.fired) {
             strikes.runs += u64::from(*struck);
         }
         self.grants += analysis.counts.grants;
@@ -238,7 +236,7 @@ impl RowResult {
         self.add_blame(run);
         self.jobs += analysis.counts.jobs;
         self.planned_jobs += run.planned_jobs;
-        self.harmed.add_harmed(self.row.workload, analysis);
+        self.anomalies.add_harmed(self.row.workload, analysis);
         self.writes_applied += analysis.counts.writes_applied;
         self.data_known &= analysis.data_known;
         self.findings += analysis.findings_total;
@@ -274,8 +272,8 @@ impl RowResult {
         let lacks_progress = is_failure || is_unfinished;
         self.liveness_failures += u64::from(is_failure);
         self.unfinished_runs += u64::from(is_unfinished && !is_failure);
-        self.cut_off += u64::from(run.is_cut_off());
-        let is_relevant = run.struck.contains(&true) || !self.needs_fault;
+        self.timed_out += u64::from(run.is_cut_off());
+        let is_relevant = run.fired.contains(&true) || !self.needs_fault;
         self.relevant_runs += u64::from(is_relevant);
         self.complete_runs += u64::from(is_relevant && !run.is_cut_off());
         self.stuck_seeds += u64::from(is_failure && !is_livelock);

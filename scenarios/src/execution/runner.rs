@@ -19,7 +19,6 @@ use crate::definition::fence_names::fence_label;
 use crate::definition::scenario::{Row, Scenario};
 use crate::definition::selection::Selection;
 use crate::execution::fired::fired;
-use crate::execution::liveness::allowance::allowance_ns;
 use crate::execution::liveness::ending::end_of_work;
 use crate::execution::obstacle::{Obstacle, holds_back_client};
 use crate::execution::row::{Liveness, RowResult, SeedResult};
@@ -109,7 +108,7 @@ impl RunError {
     pub fn exit(&self) -> Exit {
         match self {
             RunError::Threads(_) => Exit::BadInput,
-            RunError::Contradiction { .. } => Exit::OurFault,
+            RunError::Contradiction { .. } => Exit::InternalError,
         }
     }
 }
@@ -297,14 +296,14 @@ fn summarise(config: &RunConfig, output: &RunOutput, mut analysis: Analysis, dig
     if is_finished && !is_held_back {
         obstacles.retain(|obstacle| !obstacle.is_limit());
     }
-    let struck = fired(config, output, is_finished);
+    let fired = fired(config, output, is_finished);
     SeedResult {
         seed: config.seed,
         digest,
         engine_digest: output.engine_digest,
         end: if is_held_back { output.end } else { end_of_work(config, output) },
         obstacles,
-        struck,
+        fired,
         planned_jobs: config.planned_jobs(),
         analysis,
     }
@@ -430,7 +429,7 @@ mod tests {
         output.entries.push(again);
         let error =
             RunError::Contradiction { row, seed, contradiction: judge(&config, &output).unwrap_err() };
-        assert_eq!(error.exit(), Exit::OurFault);
+        assert_eq!(error.exit(), Exit::InternalError);
         let message = error.to_string();
         assert!(message.contains("seed 3 (lock redis, fence off, workload ledger)"), "{message}");
         assert!(message.contains("entry 0 follows entry"), "{message}");

@@ -154,10 +154,10 @@ impl Builder {
 /// Returns a fault that never heals.
 ///
 /// # Panics
-/// Panics if `what` contains a number, as a clock step does.
-pub fn permanent<N>(what: &FaultKind, target: Target, when: Trigger<N>) -> Fault<N> {
-    let what = what.map(&mut |_| unreachable!("a kind with numbers is written out in full"));
-    Fault { what, target, when, lasts_ns: None }
+/// Panics if `kind` contains a number, as a clock step does.
+pub fn permanent<N>(kind: &FaultKind, target: Target, trigger: Trigger<N>) -> Fault<N> {
+    let kind = kind.map(&mut |_| unreachable!("a kind with numbers is written out in full"));
+    Fault { kind, target, trigger, duration_ns: None }
 }
 
 /// Returns a trigger that fires some time after the first grant.

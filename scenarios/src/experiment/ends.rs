@@ -82,7 +82,8 @@ pub fn with_skewed_clocks(design: &Design, probe: &Probe) -> Result<Vec<Experime
             (ppm != 0).then_some(FaultKind::ClockRate { wall_ppm: ppm, monotonic_ppm: ppm }),
         ];
         let (target, when) = (Target::Node("client-1".to_owned()), Trigger::Time { ns: 0 });
-        let from_start = |what| Fault { what, target: target.clone(), when: when.clone(), lasts_ns: None };
+        let from_start =
+            |kind| Fault { kind, target: target.clone(), trigger: when.clone(), duration_ns: None };
         let faults: Vec<_> = kinds.into_iter().flatten().map(from_start).collect();
         let builder = design.builder("The clocks are as far apart as the design allows").schedule(&faults);
         let mut experiment = design.form_of(Test::Calm, &builder)?;

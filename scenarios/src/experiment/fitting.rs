@@ -52,7 +52,7 @@ pub fn scaled(test: Test, design: &Design, probe: &Probe, takeover: Option<Outag
     if test == Test::Pause {
         scale_pause(scenario, design, probe, takeover)?;
     }
-    if design.row().workload.pace == Pace::AtEachTick {
+    if design.row().workload.pace == Pace::Scheduled {
         add_ticks(scenario, design)?;
     }
     outlast_pause(scenario, design)?;
@@ -72,7 +72,7 @@ fn scale_pause(
     let takeover_ns = takeover
         .filter(|outage| !outage.is_open && !waits_for_default_timeout)
         .map_or(0, |outage| outage.ns as i64);
-    let is_scheduled = design.row().workload.pace == Pace::AtEachTick;
+    let is_scheduled = design.row().workload.pace == Pace::Scheduled;
     // No client tries the lock between two ticks, and one that times the lease itself needs two attempts.
     let attempts = 1 + i64::from(design.row().lock.profile().is_timed_by_waiters);
     let tick_ns = if is_scheduled && design.sets("tick_every") { tick_ns(scenario, design) } else { 0 };

@@ -126,13 +126,13 @@ pub(crate) fn larger(sides: [&Side; 2]) -> [Condition; 2] {
 
 /// A fault at the very start only sets the stage, as a partition that decides a quorum does.
 fn is_setup(fault: &Template) -> bool {
-    matches!(&fault.when, Trigger::Time { ns } if ns.most() == 0)
+    matches!(&fault.trigger, Trigger::Time { ns } if ns.max() == 0)
 }
 
 /// Names a fault that has a length or a size.
 fn noun(fault: &Template) -> Option<&'static str> {
-    Some(match fault.what {
-        _ if is_crash(fault) => fault.lasts_ns.as_ref().map(|_| "a server outage")?,
+    Some(match fault.kind {
+        _ if is_crash(fault) => fault.duration_ns.as_ref().map(|_| "a server outage")?,
         FaultKind::Pause { .. } | FaultKind::Busy => "a pause",
         FaultKind::ClockStep { .. } => "a clock step",
         FaultKind::SlowDisk { .. } => "a disk delay",
@@ -141,13 +141,13 @@ fn noun(fault: &Template) -> Option<&'static str> {
 }
 
 fn is_crash(fault: &Template) -> bool {
-    matches!(fault.what, FaultKind::Kill | FaultKind::PowerOff) && !is_client(&fault.target)
+    matches!(fault.kind, FaultKind::Kill | FaultKind::PowerOff) && !is_client(&fault.target)
 }
 
 fn vary(fault: &mut Template, condition: &Condition) {
-    let stops_holder = matches!(fault.what, FaultKind::Pause { .. } | FaultKind::Busy)
+    let stops_holder = matches!(fault.kind, FaultKind::Pause { .. } | FaultKind::Busy)
         && matches!(&fault.target, Target::Role(role) if role == "holder");
-    let is_after_check = matches!(&fault.when, Trigger::Point { name, .. } if name == BEFORE_WRITE);
+    let is_after_check = matches!(&fault.trigger, Trigger::Point { name, .. } if name == BEFORE_WRITE);
     let at_point = |name: &str, old: &Trigger<Number>| Trigger::Point {
         name: name.to_owned(),
         passing: match old {
@@ -156,24 +156,24 @@ fn vary(fault: &mut Template, condition: &Condition) {
         },
     };
     match *condition {
-        Condition::PowerLoss if is_crash(fault) => fault.what = FaultKind::PowerOff,
-        Condition::EarlierPowerLoss if is_crash(fault) => match &mut fault.when {
-            Trigger::Event { after_ns, .. } if after_ns.most() > PROMPT_NS => {
-                *after_ns = Number::within(Span { low: 0, high: after_ns.most() });
-                fault.what = FaultKind::PowerOff;
+        Condition::PowerLoss if is_crash(fault) => fault.kind = FaultKind::PowerOff,
+        Condition::EarlierPowerLoss if is_crash(fault) => match &mut fault.trigger {
+            Trigger::Event { after_ns, .. } if after_ns.max() > PROMPT_NS => {
+                *after_ns = Number::within(Span { low: 0, high: after_ns.max() });
+                fault.kind = FaultKind::PowerOff;
             }
             _ => {}
         },
-        Condition::Kill if is_crash(fault) => fault.what = FaultKind::Kill,
-        Condition::PauseAfterCheck if stops_holder => fault.when = at_point(BEFORE_WRITE, &fault.when),
+        Condition::Kill if is_crash(fault) => fault.kind = FaultKind::Kill,
+        Condition::PauseAfterCheck if stops_holder => fault.trigger = at_point(BEFORE_WRITE, &fault.trigger),
         Condition::PauseBeforeCheck if stops_holder && is_after_check => {
-            fault.when = at_point(BEFORE_CHECK, &fault.when)
+            fault.trigger = at_point(BEFORE_CHECK, &fault.trigger)
         }
         Condition::Larger { ns, .. } => {
             let size =
-                if is_crash(fault) { fault.lasts_ns.as_mut() } else { size(fault).map(|(_, size)| size) };
+                if is_crash(fault) { fault.duration_ns.as_mut() } else { size(fault).map(|(_, size)| size) };
             // A step back in time expires nothing.
-            if let Some(size) = size.filter(|size| (1..ns).contains(&size.most())) {
+            if let Some(size) = size.filter(|size| (1..ns).contains(&size.max())) {
                 *size = Number::within(Span::exactly(ns));
             }
         }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use fencepost_checker::history::{Event, F, FenceMode, Op};
 use fencepost_input::quantity::{Span, nanos};
-use fencepost_models::base::aims::NodeInfo;
+use fencepost_models::base::fault_targets::NodeInfo;
 use fencepost_models::base::setting::{Setting, SettingKind};
 use fencepost_models::catalogue;
 use fencepost_models::catalogue::behaviour::has_lease;
@@ -86,13 +86,14 @@ impl Probe {
         let (scene, family) = (Scene::of_row(row), row.lock.family);
         let stores_lock = |name: &&String| {
             scene.node(name).is_some_and(|(group, series)| {
-                group == family.aims && (series == group.nodes[0] || !catalogue::is_built_in(family))
+                group == family.fault_targets && (series == group.nodes[0] || !catalogue::is_built_in(family))
             })
         };
         let first_of = |series: &NodeInfo| {
-            header.nodes.iter().find(|name| scene.node(name) == Some((family.aims, *series)))
+            header.nodes.iter().find(|name| scene.node(name) == Some((family.fault_targets, *series)))
         };
-        let helpers = family.aims.nodes.iter().filter_map(first_of).filter(|name| !stores_lock(name));
+        let helpers =
+            family.fault_targets.nodes.iter().filter_map(first_of).filter(|name| !stores_lock(name));
         Ok(Probe {
             helpers: helpers.cloned().collect(),
             lock_servers: header.nodes.iter().filter(stores_lock).cloned().collect(),
@@ -141,7 +142,7 @@ impl Probe {
     /// take over. Returns `None` for other locks and workloads.
     pub fn scheduled_outage(&self, design: &Design, waited: Outage) -> Result<Option<Outage>> {
         let Row { workload, lock, .. } = design.row();
-        if workload.pace != Pace::AtEachTick || !lock.profile().is_timed_by_waiters || waited.is_open {
+        if workload.pace != Pace::Scheduled || !lock.profile().is_timed_by_waiters || waited.is_open {
             return Ok(None);
         }
         let mut longest = None;
@@ -180,7 +181,7 @@ impl Probe {
         let (result, output) = self.run(config)?;
         let liveness = Liveness::of(config, &output, &result.analysis);
         let is_open = liveness.availability.open.is_some();
-        Ok(result.struck[0].then(|| Outage { is_open, ns: liveness.longest_outage_ns() }))
+        Ok(result.fired[0].then(|| Outage { is_open, ns: liveness.longest_outage_ns() }))
     }
 
     /// Returns the length of the longest job, and a time limit by which every timer has long expired.
@@ -199,8 +200,8 @@ impl Probe {
     }
 
     /// Returns a run in which a fault stops the `holder`-th holder at one of the [`INSTANTS`], while the last
-    /// client waits. Each client has one job. The fault is permanent if `lasts_ns` is `None`.
-    fn config(&self, holder: u32, instant: u32, what: FaultKind, lasts_ns: Option<i64>) -> RunConfig {
+    /// client waits. Each client has one job. The fault is permanent if `duration_ns` is `None`.
+    fn config(&self, holder: u32, instant: u32, kind: FaultKind, duration_ns: Option<i64>) -> RunConfig {
         let base = self.scenario.run_config(self.row, instant.into());
         // The last instant is the worst case: the end of the longest job.
         let job = job_length(&base, ((instant + 1) * STRIDE - 1) % INSTANTS);
@@ -211,9 +212,9 @@ impl Probe {
         let elapsed = period * instant / INSTANTS;
         // The job lasts until the fault, and then for its remaining share and one more millisecond.
         let work = elapsed + job * (INSTANTS - instant) / INSTANTS + Duration::from_millis(1);
-        let when =
+        let trigger =
             Trigger::Event { name: "grant".to_owned(), occurrence: holder.into(), after_ns: nanos(elapsed) };
-        let faults = vec![Fault { what, target: Target::Role("holder".to_owned()), when, lasts_ns }];
+        let faults = vec![Fault { kind, target: Target::Role("holder".to_owned()), trigger, duration_ns }];
         let timers = self
             .row
             .lock

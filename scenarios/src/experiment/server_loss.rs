@@ -11,7 +11,7 @@
 use std::time::Duration;
 
 use fencepost_input::quantity::{DURATION_MAX, MS, SECOND, Span, nanos};
-use fencepost_models::base::aims::PRIMARY;
+use fencepost_models::base::fault_targets::PRIMARY;
 use fencepost_models::base::policy::Timeout;
 use fencepost_models::catalogue;
 use fencepost_models::catalogue::targets::REPLICA;
@@ -22,7 +22,7 @@ use super::fitting::scaled;
 use super::probe::Probe;
 use super::{Experiment, Result, SEEDS};
 use crate::definition::fault::scene::Scene;
-use crate::definition::fault::strike::can_strike;
+use crate::definition::fault::strike::can_fire;
 use crate::definition::parameters::{Origin, Parameter};
 use crate::definition::scenario::Scenario;
 use crate::design::{Design, Test};
@@ -96,7 +96,7 @@ pub fn forms(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
         // It therefore returns within 10 s of being declared dead.
         let down = Span { low: ns, high: (ns + 10 * SECOND).min(DURATION_MAX) };
         let kill = permanent(&FaultKind::Kill, target(design, PRIMARY.name), during_a_job(design));
-        forms.insert(0, plain(server_fails(design, &Fault { lasts_ns: Some(down), ..kill })?));
+        forms.insert(0, plain(server_fails(design, &Fault { duration_ns: Some(down), ..kill })?));
     }
     if design.max_outage_ns().is_none() || !design.has_lock() {
         return Ok(forms);
@@ -114,16 +114,16 @@ pub fn forms(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
 pub fn with_kills(fitted: &Experiment, design: &Design) -> Result<Option<Experiment>> {
     let (scenario, row) = (&fitted.scenario, design.row());
     let mut faults = scenario.faults_of(row.lock).to_vec();
-    faults.retain(|fault| can_strike(fault, row).is_ok());
-    if faults.iter().all(|fault| fault.what != FaultKind::PowerOff) {
+    faults.retain(|fault| can_fire(fault, row).is_ok());
+    if faults.iter().all(|fault| fault.kind != FaultKind::PowerOff) {
         return Ok(None);
     }
     // Collect the custom parameters to which the faults refer, because the new scenario must declare those.
     let mut referenced = Vec::new();
     for fault in &mut faults {
         fault.map(|number| referenced.extend(number.parameter.clone()));
-        if fault.what == FaultKind::PowerOff {
-            fault.what = FaultKind::Kill;
+        if fault.kind == FaultKind::PowerOff {
+            fault.kind = FaultKind::Kill;
         }
     }
     let is_needed = |parameter: &&Parameter| match parameter.known() {
@@ -144,7 +144,7 @@ fn target(design: &Design, name: &str) -> Target {
 /// Returns the targets whose loss can matter: every role that the lock declares, and every server, because
 /// any of them may be the one in use. The runs are shared among equal servers, and minor roles get fewer.
 fn loss_targets<'p>(design: &Design, probe: &'p Probe) -> Vec<LossTarget<'p>> {
-    let roles = design.row().lock.family.aims.roles.iter();
+    let roles = design.row().lock.family.fault_targets.roles.iter();
     let target = |victim, name, seeds| LossTarget { victim, name, seeds };
     match &probe.lock_servers[..] {
         [only] => vec![target(Victim::Only, only.as_str(), SEEDS)],
@@ -269,7 +269,7 @@ fn outlast_term(scenario: &mut Scenario, design: &Design, probe: &Probe) -> Resu
 pub fn forms_at_requests(design: &Design, probe: &Probe) -> Result<Vec<Form>> {
     let has_primary = detection_ns(design).is_some();
     // A fault at a message hits its receiver if that has the role.
-    let (victim, role, seeds) = match design.row().lock.family.aims.all {
+    let (victim, role, seeds) = match design.row().lock.family.fault_targets.all {
         _ if has_primary => (Victim::Primary, PRIMARY, REQUEST_SEEDS),
         Some(role) if probe.lock_servers.len() > 1 => (Victim::Other, role, SEEDS / 2),
         _ => return Ok(Vec::new()),
@@ -307,8 +307,9 @@ fn server_is_lost(
     server: &str,
     at: Trigger<Span>,
 ) -> Result<Experiment> {
-    let lasts_ns = (loss.fate == Fate::Restarts).then_some(RESTART);
-    let mut lost = server_fails(design, &Fault { lasts_ns, ..permanent(kind, target(design, server), at) })?;
+    let duration_ns = (loss.fate == Fate::Restarts).then_some(RESTART);
+    let mut lost =
+        server_fails(design, &Fault { duration_ns, ..permanent(kind, target(design, server), at) })?;
     let scenario = &mut lost.scenario;
     let config = scenario.run_config(design.row(), 0);
     // A host that returns resets its old connections. One that is gone leaves its clients to their timeouts.
@@ -324,7 +325,7 @@ fn server_is_lost(
 pub(super) fn restart_of(design: &Design, server: &str) -> Result<Experiment> {
     let at = after_first_grant(Span::exactly(100 * MS));
     let restart =
-        Fault { lasts_ns: Some(RESTART), ..permanent(&FaultKind::PowerOff, target(design, server), at) };
+        Fault { duration_ns: Some(RESTART), ..permanent(&FaultKind::PowerOff, target(design, server), at) };
     let builder = design.builder("The lock server restarts").fault(&restart);
     Ok(Experiment { lacks_replica: true, ..design.form_of(Test::Failover, &builder)? })
 }

@@ -18,7 +18,7 @@ use fencepost_sim::action::Action;
 use fencepost_sim::fault::FaultKind;
 
 use crate::definition::expectation::Count;
-use crate::definition::fault::strike::can_strike;
+use crate::definition::fault::strike::can_fire;
 use crate::definition::fault::{Number, Template, kinds};
 use crate::definition::parameters::{Origin, Parameters};
 use crate::definition::scenario::{Row, Scenario};
@@ -109,10 +109,10 @@ pub(super) fn longest_ns(parameters: &Parameters, name: &str) -> i64 {
 pub(super) fn size(fault: &mut Template) -> Option<(&'static str, &mut Number)> {
     use Action::{Busy, Cut, HoldMessage, Isolate, Pause};
     use FaultKind::{ClockStep, SlowDisk, SlowLink};
-    if let Pause { .. } | Busy | HoldMessage { .. } | Cut { .. } | Isolate = fault.what.to_action() {
-        return Some(("duration", fault.lasts_ns.as_mut()?));
+    if let Pause { .. } | Busy | HoldMessage { .. } | Cut { .. } | Isolate = fault.kind.to_action() {
+        return Some(("duration", fault.duration_ns.as_mut()?));
     }
-    match &mut fault.what {
+    match &mut fault.kind {
         ClockStep { by_ns } | SlowLink { by_ns } | SlowDisk { by_ns } => Some(("by", by_ns)),
         _ => None,
     }
@@ -172,7 +172,7 @@ impl SizeSearch<'_> {
         let (users, mut built_in): (Vec<_>, Vec<_>) =
             self.candidates(sizes[0].low).into_iter().partition(is_users);
         // A built-in fault that was always far shorter than the lease tests something else.
-        built_in.retain(|candidate| candidate.size.most() >= written_lease_ns / 2);
+        built_in.retain(|candidate| candidate.size.max() >= written_lease_ns / 2);
         let has_grown = expiry_ns(now) > expiry_ns(original);
 
         // The advice names the lease, and any other timer that the user has raised.
@@ -206,10 +206,10 @@ impl SizeSearch<'_> {
     fn candidates(&self, enough_ns: i64) -> Vec<Candidate> {
         let faults = self.scenario.faults_of(self.row.lock).iter().cloned().enumerate();
         let candidate = |(index, mut fault): (usize, Template)| {
-            can_strike(&fault, self.row).ok()?;
-            let kind = kinds::of(&fault.what).name;
+            can_fire(&fault, self.row).ok()?;
+            let kind = kinds::of(&fault.kind).name;
             let (key, size) = size(&mut fault)?;
-            let is_short = size.most() > 0 && size.spans.iter().any(|span| span.low < enough_ns);
+            let is_short = size.max() > 0 && size.spans.iter().any(|span| span.low < enough_ns);
             is_short.then(|| Candidate { index, kind, key, size: size.clone() })
         };
         faults.filter_map(candidate).collect()
@@ -224,7 +224,7 @@ impl SizeSearch<'_> {
         lease_ns: i64,
     ) -> Result<Option<Resize>, RunError> {
         let parameters = self.scenario.parameters_of(self.row.lock);
-        let is_larger = |size: &Span| candidates.iter().any(|candidate| candidate.size.most() < size.high);
+        let is_larger = |size: &Span| candidates.iter().any(|candidate| candidate.size.max() < size.high);
         for size in sizes.into_iter().filter(is_larger) {
             let alone = Resize { size, bounds: Vec::new() };
             if self.matters(candidates, &alone)? {

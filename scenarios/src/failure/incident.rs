@@ -117,7 +117,7 @@ impl Incident {
     pub fn assumes_schedule(&self, design: &Design) -> bool {
         // A job that "did not run" was due at some time, unless it is a leader's continuous work.
         let workload = design.row.workload;
-        let is_scheduled = workload.pace == Pace::AtEachTick
+        let is_scheduled = workload.pace == Pace::Scheduled
             || self.symptom == Symptom::NeverRuns && !workload.elects_leader();
         self.symptom.is_outage() && is_scheduled && !design.sets("tick_every")
     }

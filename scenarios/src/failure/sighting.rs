@@ -129,7 +129,7 @@ impl Sighting {
             Symptom::TwoHolders => holders.overlaps(),
             Symptom::LosesLock => holders.chronicle.grants.iter().filter_map(loss).collect(),
             Symptom::LostUpdate => holders.lost_updates(),
-            _ if config.workload.pace == Pace::AtEachTick => [holders.repeats(), holders.overlaps()].concat(),
+            _ if config.workload.pace == Pace::Scheduled => [holders.repeats(), holders.overlaps()].concat(),
             _ => holders.repeats(),
         }
     }
@@ -246,7 +246,7 @@ impl Holders<'_> {
             let mut sighting = self.between(first, second);
             // Nothing records that a tick has run, or that a dead client had started the job, so the second run can
             // come however late.
-            if config.workload.pace == Pace::AtEachTick || is_dead {
+            if config.workload.pace == Pace::Scheduled || is_dead {
                 sighting.to_ns = None;
             }
             // A restart can give a process any phase, so it can come as soon as the first has let go.
@@ -285,8 +285,7 @@ fn is_lost_update(finding: &Finding) -> bool {
 
 /// Returns the longest time between two jobs that is no outage, in nanoseconds.
 pub fn ordinary_wait_ns(config: &RunConfig) -> u64 {
-    let usual =
-        if config.workload.pace == Pace::AtEachTick { config.tick_every } else { *config.retry.end() };
+    let usual = if config.workload.pace == Pace::Scheduled { config.tick_every } else { *config.retry.end() };
     nanos(usual + usual / 2) + HANDOVER_NS
 }
 
@@ -297,7 +296,7 @@ fn outage(symptom: Symptom, case: &Case<'_>, config: &RunConfig) -> Option<Sight
     let first_request = case.entries.iter().find(|entry| matches!(entry.event, Event::Invoke(_)));
     let mut starts: Vec<u64> = starts.chain(first_request).map(|entry| entry.time_ns).collect();
     starts.sort_unstable();
-    let is_scheduled = config.workload.pace == Pace::AtEachTick;
+    let is_scheduled = config.workload.pace == Pace::Scheduled;
     let end_ns = nanos(if is_scheduled { config.tick_every * (config.jobs + 1) } else { config.limit });
     let has_work = is_scheduled
         || case.analysis.counts.jobs_finished + case.analysis.counts.jobs_unknown < config.planned_jobs();

@@ -91,7 +91,7 @@ impl Stage {
         let expiry_ns = nanos(probe.lease + timer(&config, design.row.lock.profile().expiry_setting));
         // A lock that is kept alive behaves in its second hour as in its second minute, and every renewal takes time to simulate.
         let is_steady = (probe.renews || expiry_ns == 0)
-            && design.row.workload.pace != Pace::AtEachTick
+            && design.row.workload.pace != Pace::Scheduled
             && !design.sets("work");
         // Three leases and a minute cover several renewals.
         let apart_max_ns = if is_steady { 3 * expiry_ns + 60 * SECOND } else { i64::MAX };
@@ -169,7 +169,7 @@ impl Stage {
     }
 
     pub(crate) fn is_scheduled(&self) -> bool {
-        self.design.row.workload.pace == Pace::AtEachTick
+        self.design.row.workload.pace == Pace::Scheduled
     }
 
     /// Returns `true` if a working client keeps the lock for `ns`, give or take a reporter's rounding.
@@ -229,7 +229,7 @@ impl Stage {
     pub fn mistake(&self, load: Load, name: &str) -> Option<Form> {
         let (row, setting) = (self.design.row, format!("mistake={name}"));
         let external = || {
-            let lock = with_external_data(row.lock).filter(|_| row.lock.data != DataPlacement::Elsewhere)?;
+            let lock = with_external_data(row.lock).filter(|_| row.lock.data != DataPlacement::Separate)?;
             self.with_row(Row { lock, ..row }).form(load, &[], &setting)
         };
         self.form(load, &[], &setting).or_else(external)
@@ -267,10 +267,10 @@ impl Stage {
         let (row, tick_ns) = (self.design.row, self.tick_ns(load));
         // The second client is busy from halfway to the first tick, and so starts that tick's job `late_ns` late.
         let late = (load.late_ns > 0 && self.is_scheduled()).then(|| Fault {
-            what: FaultKind::Busy,
+            kind: FaultKind::Busy,
             target: second_client(),
-            when: Trigger::Time { ns: tick_ns / 2 },
-            lasts_ns: Some(tick_ns - tick_ns / 2 + load.late_ns),
+            trigger: Trigger::Time { ns: tick_ns / 2 },
+            duration_ns: Some(tick_ns - tick_ns / 2 + load.late_ns),
         });
         let faults: Vec<Fault> = late.into_iter().chain(faults.iter().cloned()).collect();
         let builder =
@@ -278,7 +278,7 @@ impl Stage {
         let mut scenario = self.design.build("cause", &builder.seeds(1).schedule(&faults)).ok()?;
 
         let is_outage = self.incident.symptom.is_outage();
-        let fault_ns = faults.iter().filter_map(|fault| fault.lasts_ns).max().unwrap_or(0);
+        let fault_ns = faults.iter().filter_map(|fault| fault.duration_ns).max().unwrap_or(0);
         // An outage counts as endless if it fills over half of the run, so the run lasts twice the wait.
         let span_ns = if is_outage { 2 * (self.wait_ns() + fault_ns) } else { load.work.high + fault_ns };
         let jobs =
@@ -320,10 +320,10 @@ impl Stage {
 /// first of `WORKLOADS` is the ledger.
 fn row_for(row: Row, symptom: Symptom) -> Row {
     let own = row.workload;
-    let is_suitable = own.pace != Pace::FromAList
+    let is_suitable = own.pace != Pace::Batch
         && match symptom {
             Symptom::TwoHolders | Symptom::LosesLock => true,
-            Symptom::LostUpdate => own.harm == Harm::LostDebits,
+            Symptom::LostUpdate => own.anomaly == Harm::LostDebits,
             // Any client can then do the work that another has left.
             _ => own.shares_jobs,
         };
@@ -339,5 +339,5 @@ fn invoice() -> &'static WorkloadInfo {
 }
 
 fn with_workload(row: Row, workload: &'static WorkloadInfo) -> Row {
-    Row { workload, fence: if workload.can_have(row.fence) { row.fence } else { FenceMode::Off }, ..row }
+    Row { workload, fence: if workload.supports(row.fence) { row.fence } else { FenceMode::Off }, ..row }
 }

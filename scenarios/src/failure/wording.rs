@@ -51,7 +51,7 @@ impl Context<'_> {
     }
 
     pub(super) fn is_scheduled(&self) -> bool {
-        self.design.row().workload.pace == Pace::AtEachTick
+        self.design.row().workload.pace == Pace::Scheduled
     }
 
     pub(super) fn profile(&self) -> Profile {

@@ -221,6 +221,6 @@ pub fn load(name_or_path: &str) -> Result<Scenario, LoadError> {
     Err(LoadError::Unknown {
         name: name_or_path.to_owned(),
         nearest: did_you_mean(name_or_path, all().iter().map(|builtin| builtin.name)),
-        ways_on: unknown_name_hint(name_or_path),
+        hint: unknown_name_hint(name_or_path),
     })
 }

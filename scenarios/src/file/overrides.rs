@@ -56,8 +56,7 @@ impl Scenario {
     ///
     /// # Errors
     /// [`SetError`] if a variant is invalid.
-    #[doc(alias = "variants")]
-    pub fn variations(&self) -> Result<Vec<(String, Scenario)>, SetError> {
+    pub fn variants(&self) -> Result<Vec<(String, Scenario)>, SetError> {
         let with = |settings: &String| {
             let mut scenario = self.clone();
             settings.split_whitespace().try_for_each(|flag| scenario.set(flag))?;

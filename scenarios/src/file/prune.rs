@@ -7,7 +7,7 @@ use toml_edit::{DocumentMut, Item, TableLike, Value};
 
 use super::migrate::references;
 use crate::definition::keys::per_lock::{CONTROLS, EXPLAIN, FOR_LOCK, SETUPS};
-use crate::definition::keys::{self, ALSO_WITH, LOCKS, PARAMETERS, SEEDS, SEEDS_OF_OTHERS};
+use crate::definition::keys::{self, LOCKS, PARAMETERS, SEEDS, SEEDS_OF_OTHERS, VARIANTS};
 use crate::definition::lock_names::locks_named;
 use crate::definition::parameters::KNOWN;
 
@@ -19,7 +19,7 @@ pub(super) fn pruned(text: &str) -> Option<String> {
     }
     // A variant such as `lease=5s work=1s` stays only if none of its parameters is taken over.
     let is_offered = |variant: &str| !variant.split([' ', '=']).any(catalogue::is_taken_over);
-    for (key, keeps) in [(CONTROLS.name, is_built_in as fn(&str) -> bool), (ALSO_WITH.name, is_offered)] {
+    for (key, keeps) in [(CONTROLS.name, is_built_in as fn(&str) -> bool), (VARIANTS.name, is_offered)] {
         if file.get_mut(key).is_some_and(|list| !retain(list, keeps)) {
             file.remove(key);
         }

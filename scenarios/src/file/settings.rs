@@ -7,7 +7,7 @@ use fencepost_models::client::lock::LockInfo;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::definition::fault::keys::{EVENT_KEYS, POINT_KEYS, PRESET, WHAT};
+use crate::definition::fault::keys::{EVENT_KEYS, KIND, POINT_KEYS, PRESET};
 use crate::definition::fault::{kinds, presets};
 use crate::definition::fence_names::fence_label;
 use crate::definition::parameters::{Origin, Parameter, Parameters, has_own_default, scales};
@@ -207,16 +207,16 @@ fn fault(text: &str, table: &DeTable<'_>) -> Vec<Setting> {
 fn omitted_keys(table: &DeTable<'_>) -> Vec<Setting> {
     let name = |key: &Key| lookup(table, key).and_then(|value| value.get_ref().as_str());
     let preset = name(&PRESET).and_then(presets::named);
-    let kind = name(&WHAT).or_else(|| preset.map(|preset| preset.kind().name)).and_then(kinds::named);
+    let kind = name(&KIND).or_else(|| preset.map(|preset| preset.kind().name)).and_then(kinds::named);
     let keys = kind.map(|kind| kind.keys()).unwrap_or_default();
     let absent = keys.iter().filter(|key| lookup(table, key).is_none()).filter_map(|key| {
         if let Some(value) = preset.and_then(|preset| preset.text_of(key.name)) {
             // A file has `kind` or `preset`, not both.
-            let comment = if key.name == WHAT.name { "# " } else { "" };
+            let comment = if key.name == KIND.name { "# " } else { "" };
             return Some(Setting::new(format!("{comment}{} = {value}", key.name), "preset"));
         }
         let line = match key.absent {
-            Absent::Refused => return None,
+            Absent::Required => return None,
             Absent::Default(value) => format!("{} = {value}", key.name),
             Absent::Means(meaning) => format!("# {}: {meaning}", key.name),
         };

@@ -7,7 +7,7 @@ use fencepost_input::quantity::Kind;
 use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Fault, FaultKind, Trigger};
 
-use crate::definition::fault::keys::{AFTER, AT, EVENT, LASTS, OCCURRENCE, PASSING, POINT, TARGET, WHAT};
+use crate::definition::fault::keys::{AFTER, AT, DURATION, EVENT, KIND, OCCURRENCE, PASSING, POINT, TARGET};
 use crate::definition::fault::kinds::{self, CAUSES, SHAPES};
 use crate::definition::fault::{Number, Template, exactly, scene};
 use crate::definition::parameters::literal;
@@ -19,17 +19,17 @@ pub fn lines(fault: &Fault) -> String {
 
 /// Formats a fault whose numbers may be ranges or parameters as the body of a `[[faults]]` table.
 pub(crate) fn template_lines(fault: &Template) -> String {
-    let mut text = format!("{} = {}\n", WHAT.name, quoted(kinds::of(&fault.what).name));
+    let mut text = format!("{} = {}\n", KIND.name, quoted(kinds::of(&fault.kind).name));
     let mut line = |key: &Key, value: String| {
         writeln!(text, "{} = {value}", key.name).expect("writing to a string cannot fail");
     };
     line(&TARGET, quoted(&scene::written(&fault.target)));
-    for (key, value) in what(&fault.what) {
+    for (key, value) in what(&fault.kind) {
         line(&key, value);
     }
-    line(&AT, when(&fault.when));
-    if let Some(lasts_ns) = &fault.lasts_ns {
-        line(&LASTS, number(&LASTS, lasts_ns));
+    line(&AT, when(&fault.trigger));
+    if let Some(lasts_ns) = &fault.duration_ns {
+        line(&DURATION, number(&DURATION, lasts_ns));
     }
     text
 }
@@ -130,8 +130,8 @@ mod tests {
     #[test]
     fn every_fault_kind_round_trips() {
         let ledger = || Target::Node("ledger".to_owned());
-        for kind in kinds::all().filter(|kind| kinds::of_system(&kind.what).is_none()) {
-            let what = match kind.what.map(&mut example) {
+        for kind in kinds::all().filter(|kind| kinds::of_system(&kind.kind).is_none()) {
+            let what = match kind.kind.map(&mut example) {
                 FaultKind::HoldMessage { .. } => FaultKind::HoldMessage { to: ledger() },
                 FaultKind::Cut { .. } => FaultKind::Cut { to: ledger(), both_ways: false },
                 what => what,
@@ -141,18 +141,18 @@ mod tests {
                 Needs::ADisk => ledger(),
                 Needs::AGroup => Target::Some { role: "node".to_owned(), share: Share::All },
             };
-            let when = Trigger::Event { name: "grant".to_owned(), occurrence: 2, after_ns: 123_456_789 };
-            let lasts_ns = kind.end.lasts().map(|_| 9_876_543_210);
-            let fault = Fault { what, target, when, lasts_ns };
+            let trigger = Trigger::Event { name: "grant".to_owned(), occurrence: 2, after_ns: 123_456_789 };
+            let duration_ns = kind.end.duration().map(|_| 9_876_543_210);
+            let fault = Fault { kind: what, target, trigger, duration_ns };
             assert_eq!(check(&fault, "redis"), Ok(()));
 
-            let toggled = Fault { lasts_ns: lasts_ns.xor(Some(1)), ..fault.clone() };
-            assert_eq!(check(&toggled, "redis").is_ok(), matches!(kind.end, kinds::End::IfWanted(_)));
+            let toggled = Fault { duration_ns: duration_ns.xor(Some(1)), ..fault.clone() };
+            assert_eq!(check(&toggled, "redis").is_ok(), matches!(kind.end, kinds::End::Optional(_)));
             for invalid in [
                 fault.map(|_| -1),
                 fault.map(|_| i64::MAX),
                 Fault { target: Target::Node("client-4".to_owned()), ..fault.clone() },
-                Fault { when: Trigger::Point { name: "wrok".to_owned(), passing: 1 }, ..fault },
+                Fault { trigger: Trigger::Point { name: "wrok".to_owned(), passing: 1 }, ..fault },
             ] {
                 check(&invalid, "redis").unwrap_err();
             }
@@ -174,10 +174,10 @@ mod tests {
     #[test]
     fn a_role_name_is_rejected_as_a_node() {
         let fault = Fault {
-            what: FaultKind::Kill,
+            kind: FaultKind::Kill,
             target: Target::Node("holder".to_owned()),
-            when: Trigger::Time { ns: 0 },
-            lasts_ns: None,
+            trigger: Trigger::Time { ns: 0 },
+            duration_ns: None,
         };
         assert_eq!(check(&fault, "redis").unwrap_err(), "`holder` has the wrong target type (node or role)");
     }

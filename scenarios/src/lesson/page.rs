@@ -31,19 +31,20 @@ struct Part {
 impl Part {
     /// Runs the lesson once for each position of its slider.
     fn new(number: usize, lesson: &'static Lesson) -> Result<Part, Box<dyn std::error::Error + Send + Sync>> {
-        let takes = lesson.turned()?;
+        let takes = lesson.run_variants()?;
         let mut stages = Vec::new();
-        for (position, (change, take)) in lesson.knob.iter().zip(&takes).enumerate() {
+        for (position, (change, take)) in lesson.variants.iter().zip(&takes).enumerate() {
             let mut stage = stage(take, &format!("{}-{position}", lesson.name));
             // The initial run opens at the step that the question is about, and the others at their outcome.
-            let quiz = lesson.quiz().filter(|_| position == lesson.begins);
+            let quiz = lesson.quiz().filter(|_| position == lesson.initial_variant);
             stage.opening = quiz.and_then(|quiz| take.position_of(quiz.asked_at));
             let (_, value) = name_and_value(*change);
             stages.push((value, stage));
         }
-        let changed = lesson.knob.iter().position(|change| *change == lesson.change);
-        let exhaustion = changed.and_then(|changed| Exhaustion::of(&takes[lesson.begins], &takes[changed]));
-        let (knob, _) = name_and_value(lesson.knob[0]);
+        let changed = lesson.variants.iter().position(|change| *change == lesson.change);
+        let exhaustion =
+            changed.and_then(|changed| Exhaustion::of(&takes[lesson.initial_variant], &takes[changed]));
+        let (knob, _) = name_and_value(lesson.variants[0]);
         Ok(Part { number, lesson, knob, stages, exhaustion })
     }
 }

@@ -36,7 +36,7 @@ impl Cue {
     pub(crate) fn selects(self, step: &Step, story: &Story, entries: &[Entry]) -> bool {
         match self {
             Cue::Takeover => story.is_takeover(step),
-            Cue::Anomaly => step.emphasis == Emphasis::Harm,
+            Cue::Anomaly => step.emphasis == Emphasis::Anomaly,
             // These borrow the index of an entry that they do not describe.
             Cue::Event(_) if step.emphasis == Emphasis::Summary || story.is_takeover(step) => false,
             Cue::Event(is_wanted) => {
@@ -66,11 +66,11 @@ impl Lesson {
 
     /// Explains why the choice with this index is right or wrong. `templates/lessons.html` calls it.
     pub(crate) fn feedback(&self, choice: usize) -> &'static str {
-        if choice == self.right {
-            return self.because;
+        if choice == self.correct {
+            return self.explanation;
         }
         // The rebuttals skip the correct choice.
-        self.quiz().map_or("", |quiz| quiz.rebuttals[choice - usize::from(choice > self.right)])
+        self.quiz().map_or("", |quiz| quiz.rebuttals[choice - usize::from(choice > self.correct)])
     }
 }
 
@@ -204,11 +204,11 @@ mod tests {
     #[test]
     fn every_lesson_waits_at_one_of_its_steps() {
         for lesson in COURSE {
-            let take = lesson.take(&[], Some(lesson.knob[lesson.begins]), None).unwrap();
+            let take = lesson.take(&[], Some(lesson.variants[lesson.initial_variant]), None).unwrap();
             let quiz = lesson.quiz().unwrap();
             for (index, cue) in quiz.shown.iter().enumerate() {
                 let is_shown =
-                    take.moments.iter().any(|step| cue.selects(step, &take.story, &take.output.entries));
+                    take.key_events.iter().any(|step| cue.selects(step, &take.story, &take.output.entries));
                 assert!(is_shown, "{}: cue {index}", lesson.name);
             }
             assert!(take.position_of(quiz.asked_at).is_some(), "{}", lesson.name);

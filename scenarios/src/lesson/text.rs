@@ -65,8 +65,8 @@ pub fn screens(index: usize, lesson: &Lesson, before: &Take, after: &Take, view:
     ];
     let mut screens = vec![question, timeline(before, view)];
 
-    let choice = format!("{}) {}.", lesson.letter(), lesson.choices[lesson.right]);
-    let answer = vec![Block::led(choice, lesson.because), Block::Narrative(before.moments.clone())];
+    let choice = format!("{}) {}.", lesson.letter(), lesson.choices[lesson.correct]);
+    let answer = vec![Block::led(choice, lesson.explanation), Block::Narrative(before.key_events.clone())];
     // An answer that is too tall is split into its explanation and its steps.
     if view.render(&answer).lines().count() <= SCREEN_LINES {
         screens.push(answer);
@@ -105,7 +105,7 @@ fn exhaustion(
 pub fn own_numbers(lesson: &Lesson, set: &[String], before: &Take, after: &Take, view: View<'_>) -> String {
     let mut blocks = vec![Block::Title(format!("{}, with {}", lesson.title, set.join(", ")))];
     blocks.extend(timeline(before, view));
-    blocks.extend([Block::Narrative(before.moments.clone()), Block::Gap]);
+    blocks.extend([Block::Narrative(before.key_events.clone()), Block::Gap]);
     if lesson.change.is_about(set) {
         blocks.push(outcome(&[("this run", before)]));
     } else {
@@ -157,7 +157,7 @@ fn next_steps(index: usize, lesson: &Lesson, before: &Take, program: &Program) -
             "Replay the first run in full",
             command_line::replay(program, &before.scenario, before.row, example),
         ),
-        ("Try your own values", format!("{program} teach {} --set {}", lesson.name, lesson.own)),
+        ("Try your own values", format!("{program} teach {} --set {}", lesson.name, lesson.exercise)),
     ];
     commands
         .extend(COURSE.get(index + 1).map(|next| ("Next lesson", format!("{program} teach {}", next.name))));

@@ -245,7 +245,7 @@ fn row_document(scenario: &Scenario, row: &RowResult, basis: Basis, program: &Pr
         releasing_ms: releasing_ns / 1_000_000,
         all_workers_ms: row.all_workers_ns / 1_000_000,
         max_holders: row.max_holders,
-        cut_off: row.cut_off,
+        cut_off: row.timed_out,
         acquire_ms: Quantiles { p50: milliseconds(0.50), p99: milliseconds(0.99) },
         availability: readings().map(|(name, reading)| (name, reading.value)).collect(),
         lower_bounds: readings()

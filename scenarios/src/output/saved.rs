@@ -425,7 +425,7 @@ impl SavedRun {
         let lock = lock(&self.lock)?;
         let workload = workload(&self.workload)?;
         let fence = fence(&self.fence)?;
-        let exists = applies(lock, fence) && workload.can_have(fence);
+        let exists = applies(lock, fence) && workload.supports(fence);
         exists.then_some(Row { lock, fence, workload })
     }
 }

@@ -61,7 +61,8 @@ pub(super) fn moments(config: &RunConfig, story: &Story, symptom: Symptom, found
 /// Only the last step in each millisecond is chosen: the random choices of the others are already made by then.
 fn sample<'s>(steps: &[&'s Step]) -> Vec<&'s Step> {
     let within = |ms: u64| steps.iter().copied().filter(move |step| step.time_ns / NS_PER_MS == ms);
-    let is_key = |step: &Step| [Emphasis::Fault, Emphasis::Turn, Emphasis::Harm].contains(&step.emphasis);
+    let is_key =
+        |step: &Step| [Emphasis::Fault, Emphasis::TurningPoint, Emphasis::Anomaly].contains(&step.emphasis);
     let all_ms: BTreeSet<u64> = steps.iter().map(|step| step.time_ns / NS_PER_MS).collect();
     let (key_ms, other_ms): (Vec<u64>, Vec<u64>) = all_ms.into_iter().partition(|ms| within(*ms).any(is_key));
     let mut chosen_ms: Vec<u64> = key_ms.into_iter().chain(other_ms).take(MOMENTS_MAX).collect();
@@ -72,7 +73,7 @@ fn sample<'s>(steps: &[&'s Step]) -> Vec<&'s Step> {
 /// Reseeds the run just after `step`, once for each continuation, and counts those that show the symptom.
 fn continue_after(step: &Step, config: &RunConfig, symptom: &Symptom) -> Moment {
     let at = Duration::from_nanos(step.time_ns + 1);
-    let continuation = |luck| Rerun::of(RunConfig { turn: Some(Reseed { at, luck }), ..config.clone() });
+    let continuation = |seed| Rerun::of(RunConfig { reseed: Some(Reseed { at, seed }), ..config.clone() });
     let failures = (1..=CONTINUATIONS).filter_map(continuation).filter(|run| symptom.shows_in(run)).count();
     Moment {
         time: instant(step.time_ns).replace('\u{a0}', " "),

@@ -126,7 +126,7 @@ fn appendix(
     workloads: &[Vec<LockVerdict<'_>>],
     program: &Program,
 ) -> Block {
-    let mut about = Vec::from_iter(scenario.story().lines().map(Block::text));
+    let mut about = Vec::from_iter(scenario.description().lines().map(Block::text));
     about.extend(rows::settings(scenario, results).into_iter().map(Block::Note));
     about.push(Block::Command(match scenario.measurement() {
         Some(_) => command_line::scenario(program, scenario),

@@ -93,7 +93,7 @@ fn worst(run: &SeedResult) -> Option<(usize, &Finding)> {
 /// Returns what shrinking must preserve: the worst finding's kind and cause, and whether any fault fired.
 fn signature(run: &SeedResult) -> Option<impl PartialEq + use<>> {
     let (_, worst) = worst(run)?;
-    Some((worst.kind, worst.blame.phrase(), worst.assumption, run.struck.contains(&true)))
+    Some((worst.kind, worst.blame.phrase(), worst.assumption, run.fired.contains(&true)))
 }
 
 /// Selects the worst finding by number if others have a different cause.

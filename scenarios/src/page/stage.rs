@@ -87,7 +87,7 @@ impl Stage {
             legend: legend(&scene),
             cluster: cluster.map(|cluster| pack::pack(&cluster.to_json(from_ns, to_ns))),
             // A stage opens at the last step of the most important kind.
-            opening: [Emphasis::Harm, Emphasis::Averted, Emphasis::Turn, Emphasis::Fault]
+            opening: [Emphasis::Anomaly, Emphasis::Prevented, Emphasis::TurningPoint, Emphasis::Fault]
                 .into_iter()
                 .find_map(last),
             steps,

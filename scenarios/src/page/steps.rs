@@ -53,9 +53,9 @@ pub(super) fn class(emphasis: Emphasis) -> &'static str {
         Emphasis::Plain => "plain",
         Emphasis::Summary => "between",
         Emphasis::Fault => "fault",
-        Emphasis::Turn => "turn",
-        Emphasis::Harm => "harm",
-        Emphasis::Averted => "averted",
+        Emphasis::TurningPoint => "turn",
+        Emphasis::Anomaly => "harm",
+        Emphasis::Prevented => "averted",
     }
 }
 

@@ -5,7 +5,7 @@
 use fencepost_reports::numbers::grouped;
 
 use crate::definition::fault::is_again;
-use crate::definition::fault::strike::can_strike;
+use crate::definition::fault::strike::can_fire;
 use crate::definition::fault::telling::{in_full, in_words};
 use crate::definition::parameters::Origin;
 use crate::screen::grouping::locks_by;
@@ -108,7 +108,7 @@ pub fn left_out(scenario: &Scenario, results: &Results) -> Vec<String> {
             rows.iter().filter(|result| !result.lacks_fault() && !scenario.is_control(result.row.lock))
         {
             for fault in scenario.faults_of(result.row.lock).iter() {
-                if let Err(reason) = can_strike(fault, result.row) {
+                if let Err(reason) = can_fire(fault, result.row) {
                     return Some(format!("{} ({reason})", in_words(fault)));
                 }
             }

@@ -81,7 +81,7 @@ fn causes(row: &RowResult) -> Vec<String> {
 pub(crate) fn ticks_line(rows: &[&RowResult]) -> Option<String> {
     let severity =
         |row: &&&RowResult| row.tally(Count::JobsMissed).total + row.tally(Count::DuplicateRuns).total;
-    let of_ticks = rows.iter().filter(|row| row.row.workload.pace == Pace::AtEachTick);
+    let of_ticks = rows.iter().filter(|row| row.row.workload.pace == Pace::Scheduled);
     let row = of_ticks.rev().max_by_key(severity)?;
     let (all, missed) = (grouped(row.planned_jobs), row.tally(Count::JobsMissed).total);
     let missed = match missed {

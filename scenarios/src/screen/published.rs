@@ -49,8 +49,8 @@ fn shares(results: &Results) -> Block {
         format!("{}, fence {}{workload}", row.row.lock.name, fence_label(row.row.fence))
     };
     let cells = |row: &RowResult| {
-        let share = share_between(row.harmed.part, row.harmed.whole, row.harmed.interval());
-        let (part, whole) = (grouped(row.harmed.part), grouped(row.harmed.whole));
+        let share = share_between(row.anomalies.part, row.anomalies.whole, row.anomalies.interval());
+        let (part, whole) = (grouped(row.anomalies.part), grouped(row.anomalies.whole));
         let caveat = if row.is_inconclusive() { " (inconclusive)" } else { "" };
         Row::from_iter([name(row), share, format!("{part} of {whole}{caveat}")])
     };

@@ -35,7 +35,7 @@ pub(super) fn paragraph(
         0 => format!("none of {seeds} runs had {failure} of this kind"),
         _ => format!("only {at_rest} of {seeds} runs had {failure} of this kind"),
     };
-    let has_faults = plot.case.run.is_some_and(|run| run.result.struck.contains(&true));
+    let has_faults = plot.case.run.is_some_and(|run| run.result.fired.contains(&true));
     let mut sentences = Vec::from_iter(match &attribution.causes[..] {
         [] if !has_faults => None,
         [] => Some(format!(

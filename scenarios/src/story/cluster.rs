@@ -168,7 +168,10 @@ fn nodes(header: &Header) -> Vec<Node> {
     }
     // A built-in family lists its lock servers first. Any other server, such as a Sentinel, only monitors them.
     let is_lock_server = |name: &str| {
-        LOCKS.iter().filter_map(|lock| lock.family.aims.nodes.first()).any(|first| stem(first.name) == name)
+        LOCKS
+            .iter()
+            .filter_map(|lock| lock.family.fault_targets.nodes.first())
+            .any(|first| stem(first.name) == name)
     };
     let server_stem = header.nodes.iter().map(|name| stem(name)).find(|name| is_lock_server(name));
     let node = |(name, role): (&String, NodeRole)| {

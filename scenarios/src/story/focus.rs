@@ -156,7 +156,7 @@ impl<'a> Focus<'a> {
         let is_in_focus = |hold: Hold| self.in_full.contains(&hold);
         let is_needed = line.hold.is_none_or(is_in_focus) && line.beside.is_none_or(is_in_focus);
         self.is_in_window(position)
-            && (is_needed || matches!(line.step.emphasis, Emphasis::Harm | Emphasis::Averted))
+            && (is_needed || matches!(line.step.emphasis, Emphasis::Anomaly | Emphasis::Prevented))
     }
 
     /// Locates the gap that ends just before `position`.
@@ -172,7 +172,7 @@ impl<'a> Focus<'a> {
 
 /// Finds the grant of the first write that happens to restore debits after an anomaly in `first..=last`.
 fn restoring_grant(narrator: &Narrator<'_>, first: usize, last: usize) -> Option<Hold> {
-    let harms = |line: &Line| line.step.emphasis == Emphasis::Harm;
+    let harms = |line: &Line| line.step.emphasis == Emphasis::Anomaly;
     let harm = first + narrator.lines[first..=last].iter().position(harms)?;
     let repair = narrator.repairs.iter().copied().find(|&repair| repair > harm)?;
     narrator.lines.get(repair)?.hold

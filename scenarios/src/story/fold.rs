@@ -68,7 +68,7 @@ fn collapse(first: &Line, last: &Line, times: usize) -> Step {
 /// Shows only the first round of steps that repeat with nothing but their numbers changed. Data anomalies and
 /// the entry with the index `finding` always stay.
 pub(super) fn without_cycles(steps: &[Step], finding: Option<u64>) -> Vec<Step> {
-    let stays = |step: &Step| step.emphasis == Emphasis::Harm || Some(step.index) == finding;
+    let stays = |step: &Step| step.emphasis == Emphasis::Anomaly || Some(step.index) == finding;
     let shapes: Vec<Option<String>> = steps.iter().map(|step| (!stays(step)).then(|| shape(step))).collect();
     let (mut shown, mut start) = (Vec::new(), 0);
     while start < steps.len() {

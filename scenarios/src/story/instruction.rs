@@ -37,7 +37,7 @@ pub fn action(own: &LockInfo, change: &Change) -> String {
         Change::Fence(FenceMode::Idempotency) => {
             "give each job a unique key, which the storage records with its effect and never accepts twice"
         }
-        Change::Lock(lock) if lock.family.aims.nodes.is_empty() => {
+        Change::Lock(lock) if lock.family.fault_targets.nodes.is_empty() => {
             "remove the lock, and retry each job that is rejected"
         }
         Change::Lock(lock) if Library::of(lock).is_some() => return format!("use {}", lock.summary),

@@ -154,7 +154,7 @@ impl Line {
     /// Appends a note, if there is one, that makes the line a turning point.
     pub(super) fn turn(&mut self, note: Option<impl Into<String>>) {
         if let Some(note) = note {
-            self.note(Emphasis::Turn, note);
+            self.note(Emphasis::TurningPoint, note);
         }
     }
 }
@@ -164,10 +164,10 @@ fn priority(emphasis: Emphasis) -> u8 {
     match emphasis {
         Emphasis::Plain => 0,
         Emphasis::Summary => 1,
-        Emphasis::Turn => 2,
+        Emphasis::TurningPoint => 2,
         Emphasis::Fault => 3,
-        Emphasis::Averted => 4,
-        Emphasis::Harm => 5,
+        Emphasis::Prevented => 4,
+        Emphasis::Anomaly => 5,
     }
 }
 

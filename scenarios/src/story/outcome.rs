@@ -204,7 +204,7 @@ fn given_up(plot: &Plot<'_>, analysis: &Analysis) -> Option<String> {
 ///
 /// It is 0 if the run stalled or hit its time limit, where a missed tick counts as unfinished work.
 fn skipped(plot: &Plot<'_>, analysis: &Analysis) -> u64 {
-    let is_by_design = plot.workload.pace == Pace::AtEachTick
+    let is_by_design = plot.workload.pace == Pace::Scheduled
         && !plot.case.fails_liveness()
         && plot.case.availability.open.is_none()
         && plot.case.run.is_none_or(|run| !run.result.is_cut_off());

@@ -104,7 +104,7 @@ impl Selection<'_> {
             Event::Info(op) | Event::Fail(op) => matches!(op.f, F::Write | F::Charge),
             _ => false,
         };
-        has_no_success || line.action.is_some() || line.step.emphasis == Emphasis::Averted
+        has_no_success || line.action.is_some() || line.step.emphasis == Emphasis::Prevented
     }
 
     /// Returns `true` if the finding is damage to the data, and not only a double holder.
@@ -163,7 +163,7 @@ impl Selection<'_> {
             (_, Event::End(end)) if end.cause != EndCause::Released || self.plot.is_acquire(end.by.op) => {
                 Weight::Decisive
             }
-            (Emphasis::Turn, _) if !matches!(event, Event::Invoke(_)) => Weight::Context,
+            (Emphasis::TurningPoint, _) if !matches!(event, Event::Invoke(_)) => Weight::Context,
             (_, Event::Ok(op)) if op.f == F::Read && self.has_harm() => Weight::Context,
             (_, Event::Invoke(op) | Event::Ok(op) | Event::Info(op)) if op.f == F::Release => Weight::Context,
             (_, Event::End(_)) => Weight::Context,
@@ -236,7 +236,7 @@ impl Selection<'_> {
     fn shortened(&self, line: &Line) -> Step {
         let (cast, mut step) = (&self.plot.cast, line.step.clone());
         let outcome =
-            step.note.take().filter(|_| matches!(step.emphasis, Emphasis::Harm | Emphasis::Averted));
+            step.note.take().filter(|_| matches!(step.emphasis, Emphasis::Anomaly | Emphasis::Prevented));
         let mut note = outcome.or_else(|| line.key_note.clone());
         match (line.action, self.event_of(line)) {
             (Some(Action::Acquired { token, .. }), event)
@@ -259,12 +259,12 @@ impl Selection<'_> {
             }
             (Some(Action::Booked { worker, debit }), _) => {
                 step.actor = cast.worker(worker);
-                step.text = match self.plot.workload.harm {
+                step.text = match self.plot.workload.anomaly {
                     Harm::LostDebits => format!("has its write of {} accepted", debits(&[debit])),
                     Harm::DoubleDebits => format!("has its charge accepted as {}", debits(&[debit])),
                 };
             }
-            (None, Event::Ok(op)) if op.f == F::Read && self.plot.workload.harm == Harm::LostDebits => {
+            (None, Event::Ok(op)) if op.f == F::Read && self.plot.workload.anomaly == Harm::LostDebits => {
                 step.text = "reads the ledger".to_owned();
             }
             _ => {}
@@ -302,7 +302,7 @@ impl Selection<'_> {
                     "An update was overwritten, but no acknowledged debit was missing in the end.".to_owned(),
                 ]
             }
-            Some(_) if steps.iter().any(|step| step.emphasis == Emphasis::Harm) => Vec::new(),
+            Some(_) if steps.iter().any(|step| step.emphasis == Emphasis::Anomaly) => Vec::new(),
             Some(kind) => vec![format!("The result is {}.", harm(kind))],
             None => {
                 let outage = stall.as_ref().map(|stall| self.outage_sentence(stall));

@@ -181,7 +181,9 @@ impl Narrator<'_> {
                 text += &format!(", without {whose}'s grant");
             }
         }
-        let line = self.push_line(next, cast.machine(NodeId(takeover.node.0)), text).emphasis(Emphasis::Turn);
+        let line = self
+            .push_line(next, cast.machine(NodeId(takeover.node.0)), text)
+            .emphasis(Emphasis::TurningPoint);
         (line.step.time_ns, line.is_takeover) = (takeover.time_ns, true);
     }
 

@@ -56,7 +56,7 @@ fn idle_target(plot: &Plot<'_>) -> Option<String> {
 /// Names the faults of the schedule that never fired, so that a clean run is not taken for a test of them.
 fn unfired(plot: &Plot<'_>) -> Option<String> {
     let run = plot.case.run?;
-    let faults = run.config.faults.iter().zip(&run.result.struck);
+    let faults = run.config.faults.iter().zip(&run.result.fired);
     let unfired = Vec::from_iter(faults.filter(|&(_, &has_fired)| !has_fired));
     let text = match unfired[..] {
         [] => return None,
@@ -77,9 +77,9 @@ fn job(plot: &Plot<'_>, header: &Header) -> String {
         }
         number => format!("{} clients", capitalised(&in_words(number))),
     };
-    let Words { task: [of_one, of_several], way, .. } = plot.words();
+    let Words { task: [of_one, of_several], procedure, .. } = plot.words();
     let task = if workers.len() == 1 { of_one } else { of_several };
-    format!("{who} {task}. {way}").replace("{ledger}", &plot.cast.resource(None))
+    format!("{who} {task}. {procedure}").replace("{ledger}", &plot.cast.resource(None))
 }
 
 /// Describes the lock, its expiry and its tokens.

@@ -156,7 +156,7 @@ impl Tally {
     fn of(left_out: &[&Line]) -> Self {
         let mut tally = Tally::default();
         for line in left_out {
-            tally.anomalies += usize::from(line.step.emphasis == Emphasis::Harm);
+            tally.anomalies += usize::from(line.step.emphasis == Emphasis::Anomaly);
             tally.overlaps += usize::from(line.is_overlap);
             match line.action {
                 Some(Action::Acquired { worker, token }) => {

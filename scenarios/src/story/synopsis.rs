@@ -57,12 +57,12 @@ impl Synopsis {
             return None;
         }
         let harm = format!("writes back its outdated copy: {} is LOST", debits(&[lost?]));
-        steps.push(step(overwrite, &unfenced.cast.worker(apply.worker), harm, Emphasis::Harm));
+        steps.push(step(overwrite, &unfenced.cast.worker(apply.worker), harm, Emphasis::Anomaly));
         let writer = fenced.cast.worker(refuse.worker);
         let rejects = format!("REJECTS {writer}'s write: {}", reason(refuse)?);
         let succeeds = "redoes its job, side effects and all; no debit is lost".to_owned();
         let fenced_steps = vec![
-            step(rejection, &fenced.cast.resource(Some(refuse.resource)), rejects, Emphasis::Averted),
+            step(rejection, &fenced.cast.resource(Some(refuse.resource)), rejects, Emphasis::Prevented),
             step(retry, &writer, succeeds, Emphasis::Plain),
         ];
         Some(Synopsis { unfenced: steps, fenced: fenced_steps })

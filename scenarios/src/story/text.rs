@@ -15,7 +15,7 @@ pub fn text(story: &Story, width: usize, colour: bool) -> String {
 /// Renders the story in parts for stepping: the setup, each step, and each closing section.
 pub fn parts(story: &Story, width: usize, colour: bool) -> Vec<String> {
     let describe = |subject: Subject| {
-        format!(": finding {} of {}, {}", subject.number, grouped(subject.of), harm(subject.kind))
+        format!(": finding {} of {}, {}", subject.number, grouped(subject.total), harm(subject.kind))
     };
     let title = format!("What happened{}", story.subject().map(describe).unwrap_or_default());
     let nothing = Vec::from_iter(story.steps().is_empty().then(|| Block::text("Nothing.")));

@@ -15,7 +15,7 @@ use fencepost_sim::fault::FaultKind;
 pub fn application_cause(config: &RunConfig, finding: &Finding) -> Option<&'static str> {
     use ClientBug::{ActedAfterLoss, CheckedTooEarly, DidNotRead, NoCheck, Overstayed, StayedAfterLoss};
     let Blame::ClientBug { bug, .. } = finding.blame else { return None };
-    let is_busy = config.faults.iter().any(|fault| fault.what == FaultKind::Busy);
+    let is_busy = config.faults.iter().any(|fault| fault.kind == FaultKind::Busy);
     // The application checks its lease, and has no deliberate misuse or mistake.
     let is_careful =
         config.check() != CheckDepth::None && config.misuse().is_none() && config.mistake().is_none();
@@ -32,7 +32,7 @@ pub fn application_cause(config: &RunConfig, finding: &Finding) -> Option<&'stat
             Some("worked on without the lock until its next check")
         }
         // A lock prevents overlap. It does not stop a late client from repeating a tick that has finished.
-        DidNotRead if config.workload.pace == Pace::AtEachTick => {
+        DidNotRead if config.workload.pace == Pace::Scheduled => {
             Some("did not check whether the tick had already run")
         }
         _ => None,

@@ -15,7 +15,7 @@ use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_models::client::lock::{ClientMisuse, LockInfo};
 use fencepost_models::harness::advice::Hazard;
 use fencepost_models::harness::run::{RunOutput, run_for_notes};
-use fencepost_models::recording::notes::{Note, Notes};
+use fencepost_models::recording::notes::Notes;
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_reports::verdict::Verdict;
 use fencepost_sim::fault::FaultKind;
@@ -183,8 +183,8 @@ impl<'a> Case<'a> {
         // have had no effect only if no scheduled fault of its kind counts as fired.
         let none_fired = |is_of_kind: fn(&FaultKind) -> bool| {
             self.run.is_some_and(|run| {
-                let mut faults = run.config.faults.iter().zip(&run.result.struck);
-                !faults.any(|(fault, fired)| *fired && is_of_kind(&fault.what))
+                let mut faults = run.config.faults.iter().zip(&run.result.fired);
+                !faults.any(|(fault, fired)| *fired && is_of_kind(&fault.kind))
             })
         };
         let is_unused = match *fault {
@@ -225,7 +225,7 @@ impl<'a> Case<'a> {
     pub(crate) fn needed_faults(&self) -> Vec<bool> {
         let is_harmless =
             |fault| self.attribution.is_some_and(|attribution| attribution.harmless.contains(fault));
-        let faults = self.run.iter().flat_map(|run| run.config.faults.iter().zip(&run.result.struck));
+        let faults = self.run.iter().flat_map(|run| run.config.faults.iter().zip(&run.result.fired));
         faults.map(|(fault, has_fired)| *has_fired && !is_harmless(fault)).collect()
     }
 

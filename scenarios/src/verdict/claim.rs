@@ -192,7 +192,7 @@ pub fn has_failed(row: &RowResult) -> bool {
 /// Tokens on reads and writes, or a version check, prevent a lost update. Neither stops a new holder from
 /// repeating a charge, which takes an idempotency key.
 pub fn sound_fences(workload: &WorkloadInfo) -> &'static [FenceMode] {
-    match workload.harm {
+    match workload.anomaly {
         Harm::LostDebits => &[FenceMode::ReadWrite, FenceMode::Cas],
         Harm::DoubleDebits => &[FenceMode::Idempotency],
     }

@@ -141,7 +141,7 @@ pub fn exit(results: &Results, failures: &[Failure]) -> Exit {
     if results.interrupted {
         Exit::Interrupted
     } else if results.rows.iter().any(|row| row.first_unexplained.is_some()) {
-        Exit::OurFault
+        Exit::InternalError
     } else if broken(Property::Safety) {
         Exit::Safety
     } else if broken(Property::Liveness) || results.rows.iter().any(RowResult::is_unexpectedly_stuck) {

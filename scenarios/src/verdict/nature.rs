@@ -83,11 +83,11 @@ pub fn of_livelock(config: &RunConfig) -> Nature {
 
 /// Returns `true` if a fault involves no client, neither as its target nor as the other end of a link.
 pub fn is_in_service(fault: &Fault) -> bool {
-    !is_client(&fault.target) && !fault.what.other().is_some_and(is_client)
+    !is_client(&fault.target) && !fault.kind.other().is_some_and(is_client)
 }
 
 fn changes_rate(fault: &Fault) -> bool {
-    matches!(fault.what, FaultKind::ClockRate { .. } | FaultKind::ClockRamp { .. })
+    matches!(fault.kind, FaultKind::ClockRate { .. } | FaultKind::ClockRamp { .. })
 }
 
 /// Returns `true` if the client measures its lease on the wall clock, and no fault could mislead the

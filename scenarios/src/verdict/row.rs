@@ -10,7 +10,7 @@ use fencepost_reports::verdict::Verdict;
 
 use crate::definition::expectation::Count;
 use crate::definition::fault::kinds::precondition;
-use crate::definition::fault::strike::{Strikes, can_strike};
+use crate::definition::fault::strike::{Strikes, can_fire};
 use crate::definition::fault::telling::in_words;
 use crate::definition::focus::Focus;
 use crate::definition::parameters::Origin;
@@ -88,20 +88,20 @@ impl RowResult {
         let faults = scenario.faults_of(self.row.lock);
         let impossible = self.impossible_fault.filter(|_| self.needs_fault && self.has_applicable_fault());
         Some(if let Some(fault) = impossible.and_then(|index| faults.get(index)) {
-            format!("a fault does not apply ({}: {})", in_words(fault), can_strike(fault, self.row).err()?)
+            format!("a fault does not apply ({}: {})", in_words(fault), can_fire(fault, self.row).err()?)
         } else if let Some(fault) =
             self.empty_fault.filter(|_| self.needs_fault).and_then(|index| faults.get(index))
         {
             format!("a fault has a length or size of zero, so it tests nothing ({})", in_words(fault))
         } else if let Some(fault) = self.missing_faults().find_map(|index| faults.get(index)) {
-            format!("the fault never fired ({}) {}", in_words(fault), precondition(&fault.what))
+            format!("the fault never fired ({}) {}", in_words(fault), precondition(&fault.kind))
         } else if let Some(event) = self.pending_event {
             format!(
                 "{} had nothing to act on while there was work to do (change {})",
                 event.description, event.setting
             )
         } else if self.lacks_fault() {
-            let why = faults.iter().find_map(|fault| can_strike(fault, self.row).err());
+            let why = faults.iter().find_map(|fault| can_fire(fault, self.row).err());
             let why = why.or_else(|| scenario.missing_premise(self.row.lock));
             format!("no fault applies ({})", why.as_deref().unwrap_or("the scenario has none for this lock"))
         } else if self.writes_applied == 0 {
@@ -203,7 +203,7 @@ impl RowResult {
     /// Returns the mean duplicate runs per fault. Returns `None` if no fault fired, and for the unlocked
     /// baseline, which duplicates work without one.
     pub fn duplicates_per_fault(&self) -> Option<f64> {
-        let is_lock = !self.row.lock.family.aims.nodes.is_empty();
+        let is_lock = !self.row.lock.family.fault_targets.nodes.is_empty();
         let fired = self.faults.iter().map(|fault| fault.runs).max().filter(|runs| is_lock && *runs > 0)?;
         Some(self.tally(Count::DuplicateRuns).total as f64 / fired as f64)
     }

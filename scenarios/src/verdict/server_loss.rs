@@ -1,7 +1,7 @@
 //! The loss of one lock server: which server it is, and whether it returns. `experiment::server_loss` injects
 //! each such loss, and a review reports the longest outage for each [`Fate`].
 
-use fencepost_models::base::aims::{NodeCount, NodeInfo};
+use fencepost_models::base::fault_targets::{NodeCount, NodeInfo};
 use fencepost_models::catalogue;
 use fencepost_models::client::lock::LockInfo;
 
@@ -48,7 +48,10 @@ impl ServerLoss {
 pub fn hides_servers(lock: &LockInfo) -> bool {
     // A custom lock's server without a disk keeps its state in memory, and is a server like any other.
     catalogue::is_built_in(lock.family)
-        && matches!(lock.family.aims.nodes, [NodeInfo { count: NodeCount::One, has_disk: false, .. }])
+        && matches!(
+            lock.family.fault_targets.nodes,
+            [NodeInfo { count: NodeCount::One, has_disk: false, .. }]
+        )
 }
 
 /// Returns this lock's client on servers with replicas, or else the nearest lock that has them. Returns

@@ -187,7 +187,7 @@ impl<'r> LockVerdict<'r> {
         let fences =
             protected.iter().filter(|row| stalls || !is_stalled(row)).map(|row| row.row.fence).collect();
         let lock = rows[0].row.lock;
-        let holds_data = lock.data != DataPlacement::Elsewhere
+        let holds_data = lock.data != DataPlacement::Separate
             || scenario.is_some_and(|scenario| scenario.shares_servers(lock));
         LockVerdict { lock, rows, standing, fences, stalls, is_clean, bases, holds_data }
     }
@@ -246,7 +246,7 @@ impl<'r> LockVerdict<'r> {
 fn loses_leases_beside_data(scenario: &Scenario, rows: &[&RowResult]) -> bool {
     let lock = rows[0].row.lock;
     let is_crash = |fault: &Template| {
-        matches!(fault.what, FaultKind::PowerOff | FaultKind::Kill | FaultKind::Terminate)
+        matches!(fault.kind, FaultKind::PowerOff | FaultKind::Kill | FaultKind::Terminate)
             && !is_client(&fault.target)
     };
     has_lease(lock)

@@ -88,7 +88,7 @@ impl<'a> Baseline<'a> {
     /// Returns `true` if a scheduled job can outlast its interval, so that a working lock makes clients skip
     /// ticks.
     pub(crate) fn skips_ticks(&self) -> bool {
-        self.config.workload.pace == Pace::AtEachTick && *self.config.work.end() > self.config.tick_every
+        self.config.workload.pace == Pace::Scheduled && *self.config.work.end() > self.config.tick_every
     }
 
     /// Judges the run with a change. [`Goal::Progress`] is judged against `before`, the liveness without it.
@@ -118,7 +118,7 @@ impl<'a> Baseline<'a> {
         // A temporary stall is an acceptable price for safety.
         let is_stuck = after.recovery.is_stuck() || after.recovery == Recovery::Livelock;
         let misses_fault =
-            self.result.struck.iter().zip(&result.struck).any(|(&fired, &fires)| fired && !fires);
+            self.result.fired.iter().zip(&result.fired).any(|(&fired, &fires)| fired && !fires);
         if !is_met {
             Outcome::Persists
         } else if misses_fault {

@@ -131,7 +131,7 @@ fn each_bug_is_compared_with_its_fix_if_it_has_one() {
         let names: Vec<&str> = bug.scenario.locks.iter().map(|lock| lock.name).collect();
         // The fix may be a fence instead of a second client.
         let is_fenced = bug.scenario.fences.as_ref().is_some_and(|fences| fences.len() > 1);
-        let has_no_fix = bug.scenario.story().contains("There is no fix");
+        let has_no_fix = bug.scenario.description().contains("There is no fix");
         let is_corrected = without_mistake(&bug).is_some();
         assert!(names.len() > 1 || is_fenced || is_corrected || has_no_fix, "{}: {names:?}", bug.file);
     }

@@ -18,12 +18,16 @@ fn every_builtin_parses_and_has_enough_runs() {
         let is_enough = |seeds: u64| seeds == 300 || seeds * jobs >= 4_000;
         // Consensus clusters take ten times as long to simulate.
         let uses_consensus =
-            |lock: &LockInfo| lock.family.aims.roles.iter().any(|role| role.name == "leader");
+            |lock: &LockInfo| lock.family.fault_targets.roles.iter().any(|role| role.name == "leader");
         let has_enough = |lock: &LockInfo| is_enough(scenario.seeds.of(lock)) || uses_consensus(lock);
         assert!(scenario.locks.iter().any(|lock| has_enough(lock)), "{}", builtin.name);
         assert!(!scenario.is_modified());
-        scenario.variations().unwrap_or_else(|error| panic!("{}: {error}", builtin.name));
-        assert!(scenario.story().lines().count() >= 2, "{}: a description has a few sentences", builtin.name);
+        scenario.variants().unwrap_or_else(|error| panic!("{}: {error}", builtin.name));
+        assert!(
+            scenario.description().lines().count() >= 2,
+            "{}: a description has a few sentences",
+            builtin.name
+        );
     }
 }
 

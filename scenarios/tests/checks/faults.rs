@@ -32,7 +32,7 @@ fn scenario(kind: &str) -> Scenario {
 fn each_kind_has_a_scenario_about_it() {
     for kind in names() {
         let first = &scenario(kind).faults[0];
-        assert_eq!(kinds::of(&first.what).name, kind);
+        assert_eq!(kinds::of(&first.kind).name, kind);
     }
     assert_eq!(fs::read_dir(directory()).unwrap().count(), names().len(), "and there are no others");
 }

@@ -28,7 +28,7 @@ fn outcomes(lock: &str, fault: &str, settings: &str, seeds: u64) -> [Vec<RunSumm
             let config = scenario.run_config(scenario.rows()[0], seed);
             let output = run(&config);
             let result = runner::judge(&config, &output).unwrap();
-            assert!(!result.struck.contains(&false), "{lock}: {fault}");
+            assert!(!result.fired.contains(&false), "{lock}: {fault}");
             let liveness = Liveness::of(&config, &output, &result.analysis);
             RunSummary {
                 double_holders: result.analysis.counts.double_holders,

@@ -24,7 +24,7 @@ impl Section {
     }
 
     fn needed(&self) -> impl Iterator<Item = &Key> {
-        self.keys.iter().filter(|key| key.absent == Absent::Refused).chain(&self.one_of)
+        self.keys.iter().filter(|key| key.absent == Absent::Required).chain(&self.one_of)
     }
 
     /// Builds a file with the required keys, and with `key` set to `value` or omitted.
@@ -40,7 +40,7 @@ fn parse(text: &str) -> Result<Scenario, String> {
 }
 
 fn head() -> String {
-    let needed = HEAD.iter().filter(|key| key.absent == Absent::Refused);
+    let needed = HEAD.iter().filter(|key| key.absent == Absent::Required);
     needed.map(Key::line).collect::<Vec<_>>().join("\n")
 }
 
@@ -85,7 +85,7 @@ fn every_example_parses() {
 #[test]
 fn a_missing_required_key_is_reported() {
     for section in sections() {
-        for key in section.needed().filter(|key| key.absent == Absent::Refused) {
+        for key in section.needed().filter(|key| key.absent == Absent::Required) {
             let error = parse(&section.with(key, None)).expect_err(key.name);
             assert!(error.contains(&format!("`{}`", key.name)) || error.contains("needs either"), "{error}");
         }

@@ -39,9 +39,9 @@ fn each_change_has_the_described_effect() {
             }
             name => assert!(lost(&before) > 0 && lost(&after) == 0, "{name}"),
         }
-        if !lesson.moment.is_empty() {
-            let has_key_event = before.moments.iter().any(|step| step.text.contains(lesson.moment));
-            assert!(has_key_event, "{}: {:?}", lesson.name, before.moments);
+        if !lesson.key_event.is_empty() {
+            let has_key_event = before.key_events.iter().any(|step| step.text.contains(lesson.key_event));
+            assert!(has_key_event, "{}: {:?}", lesson.name, before.key_events);
         }
     }
 }
@@ -51,7 +51,7 @@ fn each_change_has_the_described_effect() {
 fn only_a_failover_after_the_lease_is_harmless() {
     let (_, lesson) = find("failover").unwrap();
     let lost: Vec<u64> =
-        lesson.turned().unwrap().iter().map(|take| take.analysis.counts.lost_debits).collect();
+        lesson.run_variants().unwrap().iter().map(|take| take.analysis.counts.lost_debits).collect();
     assert_eq!(lost, [1, 1, 1, 1, 0]);
 }
 
@@ -130,7 +130,7 @@ fn a_stale_write_fails_only_in_the_transaction_of_its_lock() {
 #[test]
 fn suggested_overrides_are_valid() {
     for lesson in COURSE {
-        let set: Vec<String> = lesson.own.split(" --set ").map(str::to_owned).collect();
+        let set: Vec<String> = lesson.exercise.split(" --set ").map(str::to_owned).collect();
         assert!(Lesson::run(lesson, &set).is_ok(), "{}: {set:?}", lesson.name);
     }
 }

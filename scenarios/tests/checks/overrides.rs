@@ -26,7 +26,7 @@ fn an_existing_value_is_replaced_in_place() {
         scenario.source.replace("pause = \"8s..20s\"", "pause = \"6.3s\""),
         "comments and layout stay"
     );
-    let lasts = scenario.faults[0].lasts_ns.clone().unwrap();
+    let lasts = scenario.faults[0].duration_ns.clone().unwrap();
     assert_eq!(lasts.spans, [Span::exactly(6_300_000_000)]);
     assert_eq!(lasts.parameter.as_deref(), Some("pause"));
     assert_eq!(scenario.parameters.get("pause").unwrap().origin, Origin::Override);
@@ -192,7 +192,7 @@ fn a_value_turns_a_default_that_a_fault_refers_to_into_a_custom_parameter() {
         ["jobs", "custom-renew_every", "renew_every"].map(origin),
         [Origin::Override, Origin::Override, Origin::Default]
     );
-    assert_eq!(scenario.faults[0].lasts_ns.as_ref().unwrap().spans, [Span::exactly(3_000_000_000)]);
+    assert_eq!(scenario.faults[0].duration_ns.as_ref().unwrap().spans, [Span::exactly(3_000_000_000)]);
 }
 
 #[test]

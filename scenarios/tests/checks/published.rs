@@ -10,14 +10,14 @@ const SEEDS: u64 = 12;
 /// Returns one of the variants that the scenario file lists.
 fn jepsen(settings: &str) -> Scenario {
     let scenario = builtin::find("etcd-jepsen-343").unwrap().scenario().unwrap();
-    scenario.variations().unwrap().into_iter().find(|(label, _)| label == settings).unwrap().1
+    scenario.variants().unwrap().into_iter().find(|(label, _)| label == settings).unwrap().1
 }
 
 /// Returns the share of acknowledged updates that were lost.
 fn lost(scenario: &Scenario, lock: &str, fence: &str) -> Share {
     let row = scenario.rows().into_iter().find(|row| row.lock.name == lock && fence_name(row.fence) == fence);
     let selection = Selection { rows: vec![(row.unwrap(), SEEDS)], ..Selection::all(scenario) };
-    run_scenario(scenario, &selection, &Options::default(), &|| {}).unwrap().rows[0].harmed
+    run_scenario(scenario, &selection, &Options::default(), &|| {}).unwrap().rows[0].anomalies
 }
 
 fn percent(share: Share) -> f64 {

@@ -25,7 +25,7 @@ fn parsed(rest: &str) -> Scenario {
 #[test]
 fn omitted_keys_have_defaults() {
     let scenario = parsed("");
-    assert_eq!((scenario.title().as_str(), scenario.story().as_str()), ("A title", "A story."));
+    assert_eq!((scenario.title().as_str(), scenario.description().as_str()), ("A title", "A story."));
     assert_eq!(
         scenario.workloads.iter().map(|workload| workload.name).collect::<Vec<_>>(),
         ["ledger", "invoice"]
@@ -157,7 +157,7 @@ fn faults_of_every_kind() {
         .map(|fault| {
             drawn(fault, &mut |number: &Number| {
                 referenced.push(number.parameter.clone().unwrap_or_default());
-                number.most()
+                number.max()
             })
         })
         .collect();
@@ -203,7 +203,7 @@ fn faults_of_every_kind() {
     ];
     let expected: Vec<Fault> = expected
         .into_iter()
-        .map(|(what, target, when, lasts_ns)| Fault { what, target, when, lasts_ns })
+        .map(|(kind, target, trigger, duration_ns)| Fault { kind, target, trigger, duration_ns })
         .collect();
     assert_eq!(faults, expected);
     let referenced: Vec<&str> =
@@ -216,12 +216,12 @@ fn faults_of_every_kind() {
 fn a_number_keeps_the_name_of_its_parameter() {
     let scenario = builtin::load("gc-pause").unwrap();
     let fault = &scenario.faults[0];
-    assert_eq!(fault.what, FaultKind::Pause { cause: PauseCause::Gc });
-    let Trigger::Point { passing, .. } = &fault.when else { panic!("{:?}", fault.when) };
+    assert_eq!(fault.kind, FaultKind::Pause { cause: PauseCause::Gc });
+    let Trigger::Point { passing, .. } = &fault.trigger else { panic!("{:?}", fault.trigger) };
     assert_eq!(passing, &Number::within(Span { low: 1, high: 3 }));
     let lasts =
         Number { spans: vec![Span { low: 8 * S, high: 20 * S }], parameter: Some("pause".to_owned()) };
-    assert_eq!(fault.lasts_ns, Some(lasts));
+    assert_eq!(fault.duration_ns, Some(lasts));
 }
 
 #[test]
@@ -382,7 +382,7 @@ fn placeholders_must_name_existing_parameters() {
     };
     let scenario = Scenario::parse("x", "x.toml", &text("For {lease}, {not a name}.")).unwrap();
     assert_eq!(
-        (scenario.title(), scenario.story()),
+        (scenario.title(), scenario.description()),
         ("Of 3".to_owned(), "For 10 s, {not a name}.".to_owned())
     );
     let error = Scenario::parse("x", "x.toml", &text("For {leese}.")).unwrap_err().to_string();

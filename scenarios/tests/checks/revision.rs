@@ -71,11 +71,14 @@ fn fingerprint_with(probe: &Scenario, lock: &'static LockInfo, flag: Option<&str
     let probed = rows.iter().flat_map(|row| (0..2).map(|seed| scenario.run_config(*row, seed)));
 
     // A model's first milliseconds differ from its steady state, and a fault at a random time never meets them.
-    let pause = first.faults.iter().find(|fault| matches!(fault.what, FaultKind::Pause { .. })).unwrap();
+    let pause = first.faults.iter().find(|fault| matches!(fault.kind, FaultKind::Pause { .. })).unwrap();
     let nodes = run_compact(&RunConfig { limit: Duration::from_millis(1), ..first.clone() }).header.nodes;
     let early = nodes.into_iter().map(|node| {
-        let (target, when) = (Target::Node(node), Trigger::Time { ns: 0 });
-        RunConfig { faults: vec![Fault { target, when, lasts_ns: None, ..pause.clone() }], ..first.clone() }
+        let (target, trigger) = (Target::Node(node), Trigger::Time { ns: 0 });
+        RunConfig {
+            faults: vec![Fault { target, trigger, duration_ns: None, ..pause.clone() }],
+            ..first.clone()
+        }
     });
     Some(fingerprint(probed.chain(early)))
 }

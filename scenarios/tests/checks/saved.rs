@@ -32,8 +32,8 @@ fn in_run(fault: Fault) -> Option<String> {
     }
 }
 
-fn kill(target: Target, when: Trigger) -> Fault {
-    Fault { what: FaultKind::Kill, target, when, lasts_ns: None }
+fn kill(target: Target, trigger: Trigger) -> Fault {
+    Fault { kind: FaultKind::Kill, target, trigger, duration_ns: None }
 }
 
 fn node(name: &str) -> Target {
@@ -59,8 +59,8 @@ fn numbers_have_the_same_bounds_as_in_a_file() {
             let file = format!(
                 "kind = \"clock-rate\"\ntarget = \"redis\"\nat = \"1s\"\nwall_ppm = {wall_ppm}\nmonotonic_ppm = {monotonic_ppm}\n"
             );
-            let what = FaultKind::ClockRate { wall_ppm, monotonic_ppm };
-            let run = Fault { what, ..kill(node("redis"), Trigger::Time { ns: 0 }) };
+            let kind = FaultKind::ClockRate { wall_ppm, monotonic_ppm };
+            let run = Fault { kind, ..kill(node("redis"), Trigger::Time { ns: 0 }) };
             agree(&file, run, is_valid);
         }
     }
@@ -81,12 +81,12 @@ fn durations_have_the_same_maximum_as_in_a_file() {
         for fault in [
             kill(holder(), Trigger::Time { ns }),
             kill(holder(), after),
-            Fault { lasts_ns: Some(ns), ..kill(holder(), now.clone()) },
+            Fault { duration_ns: Some(ns), ..kill(holder(), now.clone()) },
         ] {
             assert_eq!(in_run(fault).is_none(), is_valid, "{ns}");
         }
         for by_ns in [ns, -ns] {
-            let fault = Fault { what: FaultKind::ClockStep { by_ns }, ..kill(holder(), now.clone()) };
+            let fault = Fault { kind: FaultKind::ClockStep { by_ns }, ..kill(holder(), now.clone()) };
             assert_eq!(in_run(fault).is_none(), is_valid, "{by_ns}");
         }
     }
@@ -106,8 +106,8 @@ fn unreachable_points_and_self_links_are_rejected() {
         assert_eq!(in_run(kill(node(target), point(name))).unwrap(), format!("{message}: only {who} does"));
     }
     let file = "kind = \"hold-message\"\ntarget = \"redis\"\nto = \"redis\"\nat = \"1s\"\n";
-    let what = FaultKind::HoldMessage { to: node("redis") };
-    agree(file, Fault { what, ..kill(node("redis"), Trigger::Time { ns: 0 }) }, false);
+    let kind = FaultKind::HoldMessage { to: node("redis") };
+    agree(file, Fault { kind, ..kill(node("redis"), Trigger::Time { ns: 0 }) }, false);
 }
 
 #[test]

@@ -37,7 +37,7 @@ fn a_setup_overrides_the_file_and_set_overrides_both() {
         let configs = scenario.rows().into_iter().map(|row| scenario.run_config(row, 0));
         configs
             .map(|config| {
-                let fault_duration = Duration::from_nanos(config.faults[0].lasts_ns.unwrap() as u64);
+                let fault_duration = Duration::from_nanos(config.faults[0].duration_ns.unwrap() as u64);
                 (config.lease.as_secs(), fault_duration.as_secs())
             })
             .collect()

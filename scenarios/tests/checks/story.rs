@@ -280,9 +280,9 @@ fn steps_include_the_anomaly_or_its_prevention() {
             let story = narrate(&output);
             let emphases: BTreeSet<_> = story.steps().iter().map(|step| step.emphasis as u8).collect();
             let harm = analysis.counts.lost_debits + analysis.counts.double_debits > 0;
-            assert!(!harm || emphases.contains(&(Emphasis::Harm as u8)), "{case} {seed}");
+            assert!(!harm || emphases.contains(&(Emphasis::Anomaly as u8)), "{case} {seed}");
             let wrong = analysis.counts.stale_rejected > 0 && analysis.counts.stale_accepted == 0;
-            assert!(!wrong || emphases.contains(&(Emphasis::Averted as u8)), "{case} {seed}");
+            assert!(!wrong || emphases.contains(&(Emphasis::Prevented as u8)), "{case} {seed}");
         }
     }
 }

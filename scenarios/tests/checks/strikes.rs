@@ -5,7 +5,7 @@ use fencepost_input::shell::Program;
 use fencepost_models::harness::run::run;
 use fencepost_reports::exit::Exit;
 use fencepost_reports::verdict::Verdict;
-use fencepost_scenarios::definition::fault::strike::can_strike;
+use fencepost_scenarios::definition::fault::strike::can_fire;
 use fencepost_scenarios::definition::selection::{RowFilter, Selection, SelectionError};
 use fencepost_scenarios::file::builtin;
 use fencepost_scenarios::output::json;
@@ -109,7 +109,7 @@ fn a_file_with_rows_in_which_no_fault_can_fire_is_rejected() {
     assert!(parse("[\"invoice\"]", "[\"redis\"]", downstream).is_ok());
     let redis = "kind = \"kill\"\ntarget = \"redis\"\n";
     let with_baseline = parse(both, "[\"redis\", \"none\"]", redis).unwrap();
-    let applies = |row| can_strike(&with_baseline.faults[0], row).is_ok();
+    let applies = |row| can_fire(&with_baseline.faults[0], row).is_ok();
     for row in with_baseline.rows() {
         assert_eq!(applies(row), row.lock.name == "redis", "without a lock there is no server");
     }
@@ -137,7 +137,7 @@ fn fired_faults_appear_in_the_history() {
         for seed in 0..10 {
             let output = run(&scenario.run_config(scenario.rows()[0], seed));
             let is_recorded = output.entries.iter().any(|entry| matches!(entry.event, Event::Nemesis(_)));
-            assert_eq!(output.struck, [is_recorded], "{at}, seed {seed}");
+            assert_eq!(output.faults_fired, [is_recorded], "{at}, seed {seed}");
         }
     }
 }

@@ -61,7 +61,7 @@ fn an_unexplained_finding_fails_with_a_replay_command() {
     });
     let judgement = Judgement { judged: true, required: &[], failures: &[] };
     let text = printed(&scenario, &results, judgement);
-    assert_eq!(judge::exit(&results, &[]), Exit::OurFault);
+    assert_eq!(judge::exit(&results, &[]), Exit::InternalError);
     assert!(text.contains("UNEXPLAINED"), "{text}");
     assert!(!text.contains("results match"), "{text}");
     let command = below(&text, "UNEXPLAINED");
@@ -156,7 +156,7 @@ fn a_fault_that_never_fired_is_inconclusive() {
 #[test]
 fn a_row_with_many_truncated_runs_has_a_footnote() {
     let (scenario, results) = one_row("gc-pause", &["limit=35s"], 20);
-    let cut_off = results.rows[0].cut_off;
+    let cut_off = results.rows[0].timed_out;
     assert!((2..20).contains(&cut_off), "{cut_off}");
     let text = printed(&scenario, &results, NOTHING);
     assert!(text.contains("FAILED HERE [1]") && text.contains("\n[1] truncated: at least 10 %"), "{text}");
@@ -168,7 +168,7 @@ fn a_row_with_many_truncated_runs_has_a_footnote() {
 #[test]
 fn a_lease_longer_than_the_run_is_not_a_liveness_failure() {
     let (scenario, long) = one_row("gc-pause", &["lease=1h"], 5);
-    assert_eq!((long.rows[0].liveness_failures, long.rows[0].cut_off), (0, 0));
+    assert_eq!((long.rows[0].liveness_failures, long.rows[0].timed_out), (0, 0));
     let text = printed(&scenario, &long, NOTHING);
     assert!(!text.contains("not all work was finished"), "{text}");
     // A lease that ends before the run does leaves the same history, and so the same verdict.
@@ -276,8 +276,7 @@ fn an_interrupted_run_is_reported_and_not_judged() {
 #[test]
 fn a_variant_without_the_fault_is_judged() {
     let scenario = builtin::find("etcd-jepsen-343").unwrap().scenario().unwrap();
-    let (_, calm) =
-        scenario.variations().unwrap().into_iter().find(|(label, _)| label == "pause=0s").unwrap();
+    let (_, calm) = scenario.variants().unwrap().into_iter().find(|(label, _)| label == "pause=0s").unwrap();
     let selection = fencepost_scenarios::definition::selection::Selection::all(&calm).at_most(1);
     let results =
         fencepost_scenarios::execution::runner::run_scenario(&calm, &selection, &Default::default(), &|| {})
@@ -291,7 +290,7 @@ fn published_and_simulated_figures_are_shown_together() {
     let ours = results(&scenario, 2, |_| {});
     let others = [("timeout=10s".to_owned(), results(&scenario, 2, |_| {}))];
     let text = published(&scenario, &ours, &others, 80);
-    let Share { part, whole, .. } = ours.rows[0].harmed;
+    let Share { part, whole, .. } = ours.rows[0].anomalies;
     assert!(part > 0 && text.matches(&format!(" {part} of {whole}\n")).count() == 2, "{text}");
     let in_order = ["Published: about 18 %", "lost debits", "etcd_without_keepalive 0", "with timeout=10s"];
     let offsets: Vec<usize> = in_order.iter().map(|part| text.find(part).unwrap()).collect();

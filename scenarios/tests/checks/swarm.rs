@@ -194,9 +194,9 @@ fn faults() -> impl Strategy<Value = Fault> {
     let duration = prop_oneof![4 => times(30_000).prop_map(Some), 1 => Just(None)];
     (kinds_and_targets(), duration).prop_flat_map(|((kind, own, target), duration_ms)| {
         let duration_ms = match kinds::named(kind).expect("there is such a kind").end {
-            End::IfWanted(_) => duration_ms,
-            End::Always(_) => duration_ms.or(Some(5_000)),
-            End::ByItself(_) => None,
+            End::Optional(_) => duration_ms,
+            End::Required(_) => duration_ms.or(Some(5_000)),
+            End::Automatic(_) => None,
         };
         triggers(target).prop_map(move |at| Fault { kind, own: own.clone(), target, at, duration_ms })
     })
@@ -256,7 +256,7 @@ fn survives(file: &File) -> Result<(), String> {
     }
     let unexplained = results.rows.iter().find_map(|row| Some((row.row, row.first_unexplained?.seed)));
     match (judge::exit(&results, &[]), unexplained) {
-        (Exit::OurFault, None) => Err("internal error".to_owned()),
+        (Exit::InternalError, None) => Err("internal error".to_owned()),
         (_, Some((row, seed))) => {
             let (lock, fence, workload) = (row.lock.name, fence_name(row.fence), row.workload.name);
             Err(format!("no rule explains seed {seed} of {lock}, {fence}, {workload}"))

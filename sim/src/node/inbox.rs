@@ -8,7 +8,7 @@ use std::task::{Poll, Waker, ready};
 use std::time::Duration;
 
 use super::Node;
-use super::sender::{Offer, Queue, SendError, Sender};
+use super::sender::{Offer, Queue, Sender};
 use crate::net::{Disconnected, Endpoint, Keepalive, Message, ServiceId};
 
 /// An item received from an [`Inbox`].

@@ -70,10 +70,10 @@ fn fault(cut: Cut) -> Fault {
         Cut::Back(lasts) => ("server", "client", lasts),
     };
     Fault {
-        what: FaultKind::Cut { to: Target::Node(to.to_owned()), both_ways: false },
+        kind: FaultKind::Cut { to: Target::Node(to.to_owned()), both_ways: false },
         target: Target::Node(from.to_owned()),
-        when: Trigger::Event { name: "mishap".to_owned(), occurrence: 1, after_ns: 0 },
-        lasts_ns: Some(lasts.as_nanos() as i64),
+        trigger: Trigger::Event { name: "mishap".to_owned(), occurrence: 1, after_ns: 0 },
+        duration_ns: Some(lasts.as_nanos() as i64),
     }
 }
 

@@ -5,7 +5,7 @@ use clap::ValueEnum;
 use fencepost_audit::Plan;
 use fencepost_audit::adapter::names::{adapter_for, adapters};
 use fencepost_input::key::{Absent, Key, Value};
-use fencepost_models::base::aims::CLIENTS;
+use fencepost_models::base::fault_targets::CLIENTS;
 use fencepost_models::catalogue::library::Notation;
 use fencepost_models::catalogue::{self, ALIASES, FENCES, WORKLOADS};
 use fencepost_models::client::lock::LockInfo;
@@ -94,7 +94,7 @@ fn scenarios(headline: &[Scenario], others: &[Scenario]) -> Vec<Group> {
     let item = |scenario: &Scenario| {
         let locks = Vec::from_iter(scenario.locks.iter().map(|lock| lock.name)).join(", ");
         entry(&scenario.name, scenario.title())
-            .with([scenario.story().trim().to_owned(), format!("Locks: {locks}.")])
+            .with([scenario.description().trim().to_owned(), format!("Locks: {locks}.")])
             .with(live_servers(scenario).map(|servers| format!("`live` runs it on {servers}.")))
     };
     let mut groups = vec![group("Headline scenarios: fencepost scenario NAME", headline.iter().map(item))];
@@ -201,11 +201,11 @@ fn faults() -> Vec<Group> {
     let roles = scene
         .roles()
         .into_iter()
-        .map(|role| entry(role.name, role.meaning).with([format!("Plural: {}.", role.plural)]));
+        .map(|role| entry(role.name, role.description).with([format!("Plural: {}.", role.plural)]));
     let points = scene
         .points()
         .into_iter()
-        .map(|point| entry(point.name, point.meaning).with([format!("Each {} reaches it.", point.by)]));
+        .map(|point| entry(point.name, point.description).with([format!("Each {} reaches it.", point.role)]));
     vec![
         group("Faults: kind = \"NAME\" in a scenario file", kinds::all().map(fault_kind)),
         group(
@@ -222,7 +222,7 @@ fn faults() -> Vec<Group> {
             "Targets: subsets of a role, such as the clients",
             PARTS.iter().map(|part| entry(part.of(&client), part.meaning)),
         ),
-        group("Targets: nodes", scene.nodes().into_iter().map(|node| entry(shown(&node), node.meaning))),
+        group("Targets: nodes", scene.nodes().into_iter().map(|node| entry(shown(&node), node.description))),
         group("Triggers: at = { point = \"NAME\", occurrence = 1 }", points),
         group(
             "Triggers: at = \"first-NAME + 50ms\"",
@@ -233,9 +233,9 @@ fn faults() -> Vec<Group> {
 
 fn fault_kind(kind: &FaultKindInfo) -> Entry {
     let end = match kind.end {
-        End::IfWanted(effect) => format!("After the optional duration, {effect}."),
-        End::Always(effect) => format!("After the required duration, {effect}."),
-        End::ByItself(when) => format!("It ends {when}, and takes no duration."),
+        End::Optional(effect) => format!("After the optional duration, {effect}."),
+        End::Required(effect) => format!("After the required duration, {effect}."),
+        End::Automatic(when) => format!("It ends {when}, and takes no duration."),
     };
     entry(kind.name, kind.meaning).with([end]).with(kind.own_keys().iter().map(describe_key))
 }
@@ -247,7 +247,7 @@ fn describe_key(key: &Key) -> String {
         _ => String::new(),
     };
     let default = match key.absent {
-        Absent::Refused => "Required".to_owned(),
+        Absent::Required => "Required".to_owned(),
         Absent::Default(value) | Absent::Means(value) => format!("Default: {value}"),
     };
     format!("{} = {}: {}.{values} {default}.", key.name, key.example, key.meaning)

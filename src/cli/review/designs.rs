@@ -45,7 +45,7 @@ fn from_flags(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Vec<Desi
     // A diagnosis runs each cause under the workload that shows it.
     let is_usable = |name: &&str| {
         let pair = catalogue::workload(name).zip(catalogue::fence(fence));
-        !is_diagnosis || pair.is_some_and(|(workload, fence)| workload.can_have(fence))
+        !is_diagnosis || pair.is_some_and(|(workload, fence)| workload.supports(fence))
     };
     let implied = default_workload(&settings, &locks, *storage).filter(is_usable);
     let filter = RowFilter {

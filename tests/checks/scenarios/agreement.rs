@@ -221,7 +221,7 @@ fn every_builtin_claim_to_withstand_a_fault_survives_a_hunt() {
         let libraries = catalogue::libraries().iter().map(|library| &library.lock);
         for lock in catalogue::LOCKS.iter().chain(libraries).filter(withstands) {
             let faults =
-                BTreeSet::from_iter(scenario.faults_of(lock).iter().map(|fault| kinds::of(&fault.what).name));
+                BTreeSet::from_iter(scenario.faults_of(lock).iter().map(|fault| kinds::of(&fault.kind).name));
             let (faults, name) = (Vec::from_iter(faults).join(","), builtin.name);
             for workload in &scenario.workloads {
                 let design = format!("--lock {} --fence off --workload {}", lock.name, workload.name);

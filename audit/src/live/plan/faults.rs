@@ -1,9 +1,9 @@
 //! Decides which faults can be injected for real.
 
-use fencepost_models::base::aims::CLIENTS;
+use fencepost_models::base::fault_targets::CLIENTS;
 use fencepost_scenarios::Scenario;
 use fencepost_scenarios::definition::fault::scene::{self, is_client};
-use fencepost_scenarios::definition::fault::strike::can_strike;
+use fencepost_scenarios::definition::fault::strike::can_fire;
 use fencepost_scenarios::definition::fault::telling::in_words;
 use fencepost_scenarios::definition::fault::{Template, kinds};
 use fencepost_servers::server;
@@ -64,7 +64,7 @@ fn check(fault: &Template, subject: &Subject) -> Result<(), String> {
         );
     }
     // The ledger can be the far end of a link, but not the target of a fault.
-    let far_end = fault.what.other().filter(|other| !is_ledger(other));
+    let far_end = fault.kind.other().filter(|other| !is_ledger(other));
     for target in far_end.into_iter().chain([&fault.target]) {
         let is_server = match target {
             Target::Node(name) => subject.server_names().contains(name),
@@ -77,8 +77,8 @@ fn check(fault: &Template, subject: &Subject) -> Result<(), String> {
             ));
         }
     }
-    can_strike(fault, plain_row(subject.model())).map_err(|why| why + ": select another --server")?;
-    match &fault.when {
+    can_fire(fault, plain_row(subject.model())).map_err(|why| why + ": select another --server")?;
+    match &fault.trigger {
         Trigger::Point { name, .. }
             if name != STREAM && CLIENTS.points.iter().all(|point| point.name != name) =>
         {
@@ -95,7 +95,7 @@ fn check(fault: &Template, subject: &Subject) -> Result<(), String> {
 
 fn check_kind(fault: &Template, subject: &Subject) -> Result<(), String> {
     use Action::{ClockStep, Cut, HoldMessage, Isolate, Kill, Partition, Pause, PowerOff, SlowLink};
-    match fault.what.to_action() {
+    match fault.kind.to_action() {
         ClockStep { .. } if is_client(&fault.target) => Err(CLIENT_CLOCK.to_owned()),
         ClockStep { .. } => subject
             .server
@@ -113,20 +113,20 @@ fn check_kind(fault: &Template, subject: &Subject) -> Result<(), String> {
         _ => Err(format!(
             "`{}` needs control of the kernel, disk, servers or application, so it is simulated only\n\
              live faults: pause, kill, power-off, clock-step, cut, isolate, partition, slow-link, hold-message",
-            kinds::of(&fault.what).name
+            kinds::of(&fault.kind).name
         )),
     }
 }
 
 /// Returns `true` if a fault involves only clients and the ledger.
 pub(super) fn is_client_side(fault: &Template) -> bool {
-    let is_of_process = matches!(fault.what, FaultKind::Pause { .. } | FaultKind::Kill | FaultKind::PowerOff);
-    is_client(&fault.target) && (is_of_process || fault.what.other().is_some_and(is_ledger))
+    let is_of_process = matches!(fault.kind, FaultKind::Pause { .. } | FaultKind::Kill | FaultKind::PowerOff);
+    is_client(&fault.target) && (is_of_process || fault.kind.other().is_some_and(is_ledger))
 }
 
 /// Returns `true` if the point [`STREAM`] triggers the fault.
 pub(crate) fn is_at_stream<N>(fault: &Fault<N>) -> bool {
-    matches!(&fault.when, Trigger::Point { name, .. } if name == STREAM)
+    matches!(&fault.trigger, Trigger::Point { name, .. } if name == STREAM)
 }
 
 fn is_ledger(target: &Target) -> bool {

@@ -89,7 +89,7 @@ pub(super) fn check(scenario: &Scenario, subject: &Subject, omitted: &mut Vec<St
 /// Describes a way of using a lock that no adapter can reproduce, because Fencepost configures the clients and runs
 /// their jobs.
 fn unsupported_usage(lock: &LockInfo) -> Option<&'static str> {
-    Some(match lock.slip {
+    Some(match lock.misuse {
         Some(ClientMisuse::AnotherName) => {
             "one client uses another lock name, but a live run gives all the same"
         }

@@ -149,7 +149,7 @@ fn recovers_slowly(fault: &Template, subject: &Subject) -> bool {
             | Kind::ZooKeeper,
         ) => true,
         Some(Kind::Redis | Kind::Valkey | Kind::Postgres | Kind::Mysql) => {
-            matches!(fault.what, FaultKind::Kill | FaultKind::PowerOff)
+            matches!(fault.kind, FaultKind::Kill | FaultKind::PowerOff)
         }
         // The harness times this failover, so it scales.
         Some(Kind::PostgresStandby) | None => false,

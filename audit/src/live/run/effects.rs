@@ -49,7 +49,7 @@ impl Effect {
         | Effect::Kill(Node::Client(client))
         | Effect::PowerOff(Node::Client(client)) = self
         {
-            run.lock()?.clients[client].is_gone = run.config.faults[fault].lasts_ns.is_none();
+            run.lock()?.clients[client].is_gone = run.config.faults[fault].duration_ns.is_none();
         }
         Ok(true)
     }

@@ -31,7 +31,7 @@ pub(super) fn send(run: &Run<'_>, state: &mut State, request: Traced<Request>) {
             op: Some(request.op),
         });
         // A fault without an end loses the message.
-        let Some(delay_ns) = run.config.faults[fault].lasts_ns else { return };
+        let Some(delay_ns) = run.config.faults[fault].duration_ns else { return };
         due += nanos(delay_ns);
     }
     state.requests.push(InFlight { request, due, was_held: held_by.is_some() });

@@ -19,7 +19,7 @@ pub(super) fn trigger(run: &Run<'_>, state: &mut State, client: usize, passed: &
             Target::Node(name) if passed != STREAM => named(run, name).contains(&Node::Client(client)),
             _ => true,
         };
-        let (occurrence, after_ns) = match &fault.when {
+        let (occurrence, after_ns) = match &fault.trigger {
             Trigger::Point { name, passing } if name == passed && is_target => (*passing, 0),
             Trigger::Event { name, occurrence, after_ns } if name == passed => (*occurrence, *after_ns),
             _ => continue,
@@ -44,7 +44,7 @@ pub(super) fn inject(run: &Run<'_>, index: usize) -> Step {
     let fault = &run.config.faults[index];
     let await_trigger = || run.wait(|state| state.faults[index].triggered_by.is_some()).map(drop);
     let mut stalled_replication = Vec::new();
-    match &fault.when {
+    match &fault.trigger {
         Trigger::Time { ns } => run.sleep(nanos(*ns))?,
         Trigger::Point { name, passing } if name == STREAM => {
             stalled_replication = await_unreplicated_write(run, index, *passing)?;
@@ -67,7 +67,7 @@ pub(super) fn inject(run: &Run<'_>, index: usize) -> Step {
         run.lock()?.mark_fired(index);
     }
     release_workers(run, index)?;
-    let Some(lasts_ns) = fault.lasts_ns else { return Ok(()) };
+    let Some(lasts_ns) = fault.duration_ns else { return Ok(()) };
     run.sleep(nanos(lasts_ns))?;
     stalled_replication.iter().chain(&begun).try_for_each(|effect| effect.end(run))
 }
@@ -100,7 +100,7 @@ fn plan_effects(run: &Run<'_>, index: usize) -> Step<Vec<Effect>> {
     let fault = &run.config.faults[index];
     let mut random = RngStream::new(run.config.seed, RngDomain::Victims, index as u32);
     let mut victims = candidates(run, index, &fault.target)?;
-    let action = fault.what.to_action();
+    let action = fault.kind.to_action();
     let is_partition = matches!(action, Action::Partition { .. });
     match &fault.target {
         Target::Some { share, .. } => victims.truncate(share.of(victims.len())),

@@ -106,7 +106,7 @@ impl State {
         };
         let fault = |fault: &Fault| {
             // The workers do not start until such a fault is in place.
-            let is_initial = fault.when == Trigger::Time { ns: 0 } || is_at_stream(fault);
+            let is_initial = fault.trigger == Trigger::Time { ns: 0 } || is_at_stream(fault);
             FaultState { is_awaited: is_initial, ..FaultState::default() }
         };
         State {

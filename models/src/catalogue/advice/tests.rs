@@ -30,9 +30,9 @@ fn histories(config: &RunConfig) -> Vec<Vec<Entry>> {
         (FaultKind::PowerOff, "server", Some(2 * SECOND)),
         (FaultKind::Isolate, "server", Some(40 * SECOND)),
     ];
-    let run = |(what, role, lasts_ns): (_, &str, _)| {
-        let when = Trigger::Event { name: "grant".to_owned(), occurrence: 2, after_ns: SECOND / 10 };
-        let faults = vec![Fault { what, target: Target::Role(role.to_owned()), when, lasts_ns }];
+    let run = |(kind, role, duration_ns): (_, &str, _)| {
+        let trigger = Trigger::Event { name: "grant".to_owned(), occurrence: 2, after_ns: SECOND / 10 };
+        let faults = vec![Fault { kind, target: Target::Role(role.to_owned()), trigger, duration_ns }];
         run_compact(&RunConfig { faults, ..config.clone() }).entries
     };
     faults.into_iter().map(run).collect()

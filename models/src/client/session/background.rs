@@ -81,7 +81,7 @@ impl<L: Lock> Held<L> {
     pub(super) async fn renew(&self) -> bool {
         let session = &self.session;
         let op = Op { ttl_ns: session.ttl_ns(), ..session.operation(F::Renew, self.hold) };
-        session.scribe.record(Event::Invoke(op.clone()));
+        session.recorder.record(Event::Invoke(op.clone()));
         let invoked_ns = session.node.monotonic_ns();
         match session.lock.renew(&session.context(&op, self.hold)).await {
             // A library cannot conclude anything from a response that took longer than the lease.
@@ -89,27 +89,27 @@ impl<L: Lock> Held<L> {
                 if self.grant.decided_by == Decider::Client
                     && session.deadline_ns(sent_ns) <= session.node.monotonic_ns() =>
             {
-                session.scribe.record_unknown(&op, NoReply::TimedOut);
+                session.recorder.record_unknown(&op, NoReply::TimedOut);
             }
             Ok(Renewed::Extended { sent_ns }) => {
                 self.extend_deadline(sent_ns);
                 self.record_ok(&op, sent_ns, sent_ns <= invoked_ns);
             }
             Ok(Renewed::NotOwner) => {
-                session.scribe.record_refused(&op, "not the owner");
+                session.recorder.record_refused(&op, "not the owner");
                 // An application that relies on the monitor never sees the result of a renewal.
-                if session.slip != Some(ClientMisuse::OnlyListens) || !self.is_monitored.get() {
+                if session.misuse != Some(ClientMisuse::OnlyListens) || !self.is_monitored.get() {
                     self.mark_lost();
                 }
                 return false;
             }
             Err(no_reply) => {
                 // Even for `NotSent`: in a history, a failed renewal means that the holder learnt of its loss.
-                session.scribe.record_unknown(&op, no_reply);
+                session.recorder.record_unknown(&op, no_reply);
                 session.has_failed_to_renew.set(true);
                 if session.failed_renewal == FailedRenewal::Stops
                     || matches!(
-                        session.slip,
+                        session.misuse,
                         Some(ClientMisuse::ErrorEndsRenewal | ClientMisuse::ErrorEndsAllRenewals)
                     )
                 {
@@ -117,7 +117,7 @@ impl<L: Lock> Held<L> {
                 }
             }
         }
-        if session.slip == Some(ClientMisuse::WaitsForRenewal) && self.remaining_ns() <= 0 {
+        if session.misuse == Some(ClientMisuse::WaitsForRenewal) && self.remaining_ns() <= 0 {
             self.fire_timer();
         }
         true
@@ -146,7 +146,7 @@ impl<L: Lock> Held<L> {
 
     /// Fires at the deadline, following any extensions.
     pub(super) async fn deadline_timer(self: Rc<Self>) {
-        while !self.ended.get() && self.session.slip != Some(ClientMisuse::OnlyListens) {
+        while !self.ended.get() && self.session.misuse != Some(ClientMisuse::OnlyListens) {
             let left = self.deadline_ns.get().saturating_sub(self.session.node.monotonic_ns());
             if left == 0 {
                 return self.fire_timer();

@@ -13,7 +13,7 @@ impl<L: Lock> Session<L> {
     pub(crate) async fn try_and_proceed(
         self: &Rc<Self>,
         job: JobId,
-        access: L::Way,
+        access: L::Access,
     ) -> Result<Rc<Held<L>>, NotGranted> {
         let (op, mut context) = self.begin_acquire(job);
         let sent_ns = self.node.monotonic_ns();
@@ -22,7 +22,7 @@ impl<L: Lock> Session<L> {
             Some(grant) => self.start_holding(&op, &context, grant),
             None => {
                 let grant =
-                    Grant { token: None, sent_ns, attempts: 1, decided_by: Decider::Client, way: access };
+                    Grant { token: None, sent_ns, attempts: 1, decided_by: Decider::Client, access: access };
                 let held = self.believe(&op, &context, grant);
                 held.is_granted.set(false);
                 held
@@ -40,8 +40,8 @@ impl<L: Lock> Held<L> {
     /// Ends the belief with a release that does not reach the service.
     pub(crate) fn release_in_vain(&self, why: &'static str) {
         let op = self.session.operation(F::Release, self.hold);
-        self.session.scribe.record(Event::Invoke(op.clone()));
+        self.session.recorder.record(Event::Invoke(op.clone()));
         self.leave();
-        self.session.scribe.record_refused(&op, why);
+        self.session.recorder.record_refused(&op, why);
     }
 }

@@ -96,12 +96,12 @@ impl<M: Machine> Member<M> {
 
     async fn handle_ready(&self, ready: Ready<M::Command>) -> Result<(), DiskError> {
         let Ready { mut messages, snapshot, committed, hard_state, entries, reads } = ready;
-        self.send(messages.extract_if(.., |(_, message)| message.rpc.may_overtake_the_disk()));
+        self.send(messages.extract_if(.., |(_, message)| message.rpc.can_send_before_persist()));
         if let Some(snapshot) = snapshot {
             self.install(&snapshot).await?;
         }
         committed.iter().for_each(|entry| self.apply(entry));
-        let last = entries.last().map(|entry| entry.place);
+        let last = entries.last().map(|entry| entry.position);
         if hard_state.is_some() || last.is_some() {
             self.save(hard_state, entries).await?;
             self.record_durable(hard_state, last.map(|place| place.index));
@@ -163,18 +163,18 @@ impl<M: Machine> Member<M> {
         {
             let _ = proposer.send(output);
         }
-        self.applied.set(entry.place.index);
+        self.applied.set(entry.position.index);
         self.update_leader_status();
         self.changed.notify_all();
     }
 
     fn notify_observer(&self, entry: &Entry<M::Command>, is_first: bool, output: Option<&M::Output>) {
-        let leader = self.group.invariants.borrow().leader_of(entry.place.term).unwrap_or(self.me);
+        let leader = self.group.invariants.borrow().leader_of(entry.position.term).unwrap_or(self.me);
         self.group.notify_observer(&Applied {
             member: self.node.id(),
             leader: self.nodes[usize::from(leader.0)],
             is_first,
-            done: entry.command.as_ref().zip(output),
+            result: entry.command.as_ref().zip(output),
             state: &self.state.borrow().state,
         });
     }

@@ -56,7 +56,7 @@ impl<M: Machine> Member<M> {
                 self.changed.next().await;
             }
         });
-        while ticks < rules.election {
+        while ticks < rules.election_tick {
             if let Either::Left(_) = select(found.as_mut(), pin!(self.node.idle(rules.tick * ticks))).await {
                 return;
             }

@@ -90,6 +90,6 @@ impl<C: Clone> Raft<C> {
     /// Returns `true` if check-quorum is enabled and a leader was active within the minimum election timeout.
     /// Vote requests for later terms are then ignored.
     pub(super) fn has_recent_leader(&self) -> bool {
-        self.rules.quorum.is_some() && self.leader.is_some() && self.elapsed < self.rules.election
+        self.rules.check_quorum.is_some() && self.leader.is_some() && self.elapsed < self.rules.election_tick
     }
 }

@@ -25,8 +25,8 @@ pub struct Proposal {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry<C> {
     /// The term and index.
-    #[doc(alias = "position")]
-    pub place: LogPosition,
+    #[serde(rename = "place")]
+    pub position: LogPosition,
     /// The proposal ID, or `None` for a leader's no-op entry.
     pub(crate) proposal: Option<Proposal>,
     /// The command, or `None` for a leader's no-op entry.
@@ -56,7 +56,7 @@ impl<C> Log<C> {
 
     /// Returns the position of the last entry, or [`start`](Self::start) if the log is empty.
     pub fn last(&self) -> LogPosition {
-        self.entries.last().map_or(self.start, |entry| entry.place)
+        self.entries.last().map_or(self.start, |entry| entry.position)
     }
 
     /// Returns the term at `index`, or `None` if `index` is before [`start`](Self::start) or past the end.
@@ -64,7 +64,7 @@ impl<C> Log<C> {
         if index == self.start.index {
             return Some(self.start.term);
         }
-        self.after(index.checked_sub(1)?).first().map(|entry| entry.place.term)
+        self.after(index.checked_sub(1)?).first().map(|entry| entry.position.term)
     }
 
     /// Returns the entries after `index`, or an empty slice if `index` is outside the log.
@@ -76,14 +76,14 @@ impl<C> Log<C> {
     /// Returns the last position at which this log can match a log that contains `other`: the last whose
     /// index and term do not exceed those of `other`.
     pub fn last_common_with(&self, other: LogPosition) -> LogPosition {
-        let upto = self.entries.partition_point(|entry| entry.place.index <= other.index);
-        let common = self.entries[..upto].iter().rev().find(|entry| entry.place.term <= other.term);
-        common.map_or(self.start, |entry| entry.place)
+        let upto = self.entries.partition_point(|entry| entry.position.index <= other.index);
+        let common = self.entries[..upto].iter().rev().find(|entry| entry.position.term <= other.term);
+        common.map_or(self.start, |entry| entry.position)
     }
 
     pub(super) fn push(&mut self, entry: Entry<C>) {
-        assert_eq!(entry.place.index, self.last().index + 1, "log indices must be contiguous");
-        self.mark_changed(entry.place.index);
+        assert_eq!(entry.position.index, self.last().index + 1, "log indices must be contiguous");
+        self.mark_changed(entry.position.index);
         self.entries.push(entry);
     }
 
@@ -123,7 +123,7 @@ mod tests {
     fn log(start: (u64, u64), terms: &[u64]) -> Log<()> {
         let (term, index) = start;
         let entry = |(place, &term): (usize, &u64)| Entry {
-            place: LogPosition { term, index: index + 1 + place as u64 },
+            position: LogPosition { term, index: index + 1 + place as u64 },
             proposal: None,
             command: None,
         };

@@ -80,8 +80,7 @@ pub enum Rpc<C> {
         read: u64,
     },
     /// The response to `ReadIndex`.
-    #[doc(alias = "ReadIndexResponse")]
-    ReadAt {
+    ReadIndexResponse {
         /// The read ID.
         read: u64,
         /// The index that the follower must apply before serving the read.
@@ -92,8 +91,7 @@ pub enum Rpc<C> {
 impl<C> Rpc<C> {
     /// Returns `true` if the message may be sent before pending writes are durable. This lets a leader
     /// replicate and write in parallel (thesis, §10.2.1).
-    #[doc(alias = "can_send_before_persist")]
-    pub(crate) fn may_overtake_the_disk(&self) -> bool {
+    pub(crate) fn can_send_before_persist(&self) -> bool {
         !matches!(self, Rpc::RequestVote { .. } | Rpc::Vote { .. } | Rpc::Appended { .. })
     }
 }

@@ -78,7 +78,7 @@ impl<C: Clone> Raft<C> {
             if requester == self.me {
                 self.reads.push((read, index));
             } else {
-                self.send(requester, Rpc::ReadAt { read, index });
+                self.send(requester, Rpc::ReadIndexResponse { read, index });
             }
         }
     }

@@ -64,10 +64,10 @@ impl<C: Clone> Raft<C> {
     }
 
     fn append(&mut self, proposal: Option<Proposal>, command: Option<C>) {
-        let place = LogPosition { term: self.current_term, index: self.log.last().index + 1 };
-        self.log.push(Entry { place, proposal, command });
+        let position = LogPosition { term: self.current_term, index: self.log.last().index + 1 };
+        self.log.push(Entry { position, proposal, command });
         if self.rules.flaw == Some(Flaw::CountsItselfEarly) {
-            self.update_own_match(place.index);
+            self.update_own_match(position.index);
         }
         self.broadcast_append();
     }
@@ -77,7 +77,7 @@ impl<C: Clone> Raft<C> {
     pub(super) fn tick_as_leader(&mut self) {
         let (majority, me) = (self.majority(), self.me.index());
         let Role::Leader(leadership) = &mut self.role else { return };
-        if self.rules.quorum.is_some_and(|quorum| self.elapsed >= quorum) {
+        if self.rules.check_quorum.is_some_and(|quorum| self.elapsed >= quorum) {
             self.elapsed = 0;
             leadership.followers[me].is_active = true;
             let active =
@@ -87,7 +87,7 @@ impl<C: Clone> Raft<C> {
             }
         }
         leadership.heartbeat_elapsed += 1;
-        if leadership.heartbeat_elapsed >= self.rules.heartbeat {
+        if leadership.heartbeat_elapsed >= self.rules.heartbeat_tick {
             self.broadcast_append();
         }
     }
@@ -96,7 +96,7 @@ impl<C: Clone> Raft<C> {
     /// commit index.
     pub(crate) fn tick_heartbeat(&mut self) -> Vec<(MemberId, Message<C>)> {
         let Role::Leader(leadership) = &mut self.role else { return Vec::new() };
-        leadership.heartbeat_elapsed = (leadership.heartbeat_elapsed + 1) % self.rules.heartbeat;
+        leadership.heartbeat_elapsed = (leadership.heartbeat_elapsed + 1) % self.rules.heartbeat_tick;
         if leadership.heartbeat_elapsed > 0 {
             return Vec::new();
         }
@@ -232,11 +232,11 @@ impl<C: Clone> Raft<C> {
         }
         let last_new = prev_log.index + entries.len() as u64;
         for entry in entries {
-            let index = entry.place.index;
+            let index = entry.position.index;
             match self.log.term_of(index) {
                 // Only a conflict truncates. A repeated request must not remove later entries that this
                 // member has already acknowledged.
-                Some(term) if term == entry.place.term => continue,
+                Some(term) if term == entry.position.term => continue,
                 Some(_) => self.truncate(index),
                 None => {}
             }

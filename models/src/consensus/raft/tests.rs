@@ -19,13 +19,13 @@ impl Network {
     fn new(members: usize, flaw: Option<Flaw>) -> Self {
         let rules = Config {
             tick: Duration::from_millis(100),
-            heartbeat: 1,
-            election: 10,
-            spread: 9,
-            quorum: None,
+            heartbeat_tick: 1,
+            election_tick: 10,
+            election_jitter: 9,
+            check_quorum: None,
             pre_vote: false,
             lease_reads: false,
-            keeps_links: false,
+            watch_leader: false,
             batch: 1,
             snapshot_every: u64::MAX,
             flaw,
@@ -43,8 +43,8 @@ impl Network {
             while let Some(ready) = member.ready() {
                 self.in_flight.extend(ready.messages.into_iter().map(|(to, message)| (from, to, message)));
                 if let Some(last) = ready.entries.last() {
-                    self.invariants.written(from, ready.hard_state, Some(last.place.index));
-                    member.saved(last.place);
+                    self.invariants.written(from, ready.hard_state, Some(last.position.index));
+                    member.saved(last.position);
                     self.invariants.watch(from, member);
                 }
             }
@@ -118,7 +118,7 @@ fn figure_8(flaw: Option<Flaw>) -> Network {
     let old = network.members[1].log().last().index;
     let is_old_for_s3 = |to, message: &Message<_>| match &message.rpc {
         Rpc::AppendEntries { entries, .. } if to == MemberId(2) => {
-            entries.iter().all(|entry| entry.place.index <= old)
+            entries.iter().all(|entry| entry.position.index <= old)
         }
         _ => true,
     };

@@ -65,18 +65,18 @@ impl Worker {
     /// meets it again in the queue.
     pub(super) fn recover_backlog(&self) {
         if self.config.restart == RestartPolicy::Forget && self.journal.last_pending().is_some() {
-            self.backlog.abandon_latest(self.scribe.worker());
+            self.backlog.abandon_latest(self.recorder.worker());
         }
         self.journal.clear_pending();
     }
 
     /// Performs a job from the backlog, and records the outcome there.
     pub(super) async fn perform_shared(&self, held: &Rc<Held<AnyLock>>, job: JobId) -> Result<(), JobError> {
-        self.backlog.started.borrow_mut().insert(self.scribe.worker(), job);
+        self.backlog.started.borrow_mut().insert(self.recorder.worker(), job);
         let outcome = self.perform(held, job, None).await;
         match outcome {
             Ok(()) => self.backlog.mark_done(job),
-            Err(JobError::Unknown) => self.backlog.abandon_latest(self.scribe.worker()),
+            Err(JobError::Unknown) => self.backlog.abandon_latest(self.recorder.worker()),
             Err(JobError::Retryable | JobError::NoResponse) => {}
         }
         self.journal.clear_pending();

@@ -18,7 +18,7 @@ impl Worker {
     pub(super) async fn run_batch(&self) {
         let budget = RetryBudget::new(&self.node, self.config.give_up_after);
         self.recover_backlog();
-        while let Some(job) = self.backlog.rotate(self.scribe.worker()) {
+        while let Some(job) = self.backlog.rotate(self.recorder.worker()) {
             match self.session.for_lock(lock_of(job)).try_acquire(job).await {
                 Ok(Some(held)) => {
                     budget.record_response();
@@ -28,8 +28,8 @@ impl Worker {
                 }
                 Ok(None) => budget.record_response(),
                 Err(_) if budget.record_no_response() => {
-                    let (worker, reason) = (self.scribe.worker(), GiveUpReason::NoAnswer);
-                    return self.scribe.record(Event::GiveUp(GiveUp { worker, job, reason }));
+                    let (worker, reason) = (self.recorder.worker(), GiveUpReason::NoAnswer);
+                    return self.recorder.record(Event::GiveUp(GiveUp { worker, job, reason }));
                 }
                 Err(_) => {}
             }

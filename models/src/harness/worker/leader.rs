@@ -22,7 +22,7 @@ impl Worker {
     /// Takes part in the election until no task is left.
     pub(super) async fn run_election(&self) {
         self.recover_backlog();
-        while let Some(job) = self.backlog.first(self.scribe.worker()) {
+        while let Some(job) = self.backlog.first(self.recorder.worker()) {
             self.wait_to_retry().await;
             let Ok(held) = self.session.acquire(job).await else {
                 self.stop_competing().await;
@@ -38,7 +38,7 @@ impl Worker {
 
     /// `OnStartedLeading`: runs tasks until none is left or the term ends.
     async fn lead(&self, held: &Rc<Held<AnyLock>>) -> Result<(), JobError> {
-        while let Some(job) = self.backlog.first(self.scribe.worker()) {
+        while let Some(job) = self.backlog.first(self.recorder.worker()) {
             match self.perform_shared(held, job).await {
                 Ok(()) => {}
                 Err(JobError::Unknown) => return Err(JobError::Unknown),
@@ -49,7 +49,7 @@ impl Worker {
             if !held.may_continue().await {
                 break;
             }
-            held.begin_anew();
+            held.next_serial();
         }
         Ok(())
     }

@@ -48,7 +48,7 @@ impl Worker {
     /// Releases the lock before the write takes effect, if that is the application's mistake.
     pub(super) async fn release_before_commit(&self, held: &Held<AnyLock>) {
         // A minimum hold outlasts the commit.
-        let is_kept = self.config.workload.pace == Pace::AtEachTick && !self.config.lock_at_least.is_zero();
+        let is_kept = self.config.workload.pace == Pace::Scheduled && !self.config.lock_at_least.is_zero();
         if self.mistake.is_some_and(Mistake::commits_late) && !is_kept {
             // The outcome is already in the history.
             _ = held.release().await;

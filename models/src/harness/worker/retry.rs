@@ -17,7 +17,7 @@ use crate::harness::erased::AnyLock;
 impl Worker {
     /// Returns `true` if the worker should retry under the same grant.
     pub(super) fn should_resend(&self, refusal: Refusal) -> bool {
-        let is_unknown = matches!(refusal, Refusal::Unknown(no_reply) if !no_reply.is_certain());
+        let is_unknown = matches!(refusal, Refusal::Unknown(no_reply) if !no_reply.is_definite());
         is_unknown && self.config.retry_writes != RetryPolicy::Never
     }
 
@@ -31,9 +31,9 @@ impl Worker {
         let budget = RetryBudget::new(&self.node, self.config.give_up_after);
         while !budget.record_no_response() {
             match self.resend_once(held, job, &mut change).await {
-                Some(Ok(()) | Err(Refusal::Refused(RefuseReason::DuplicateKey))) => return Ok(()),
+                Some(Ok(()) | Err(Refusal::Rejected(RefuseReason::DuplicateKey))) => return Ok(()),
                 Some(Err(Refusal::Unknown(_))) => {}
-                Some(Err(Refusal::Refused(reason))) => {
+                Some(Err(Refusal::Rejected(reason))) => {
                     if reason == RefuseReason::StaleToken {
                         held.learn_loss(LossReason::StaleToken);
                     }
@@ -57,7 +57,7 @@ impl Worker {
     ) -> Option<Result<(), Refusal>> {
         if self.config.retry_writes == RetryPolicy::Recompute {
             held.check().await.then_some(())?;
-            held.begin_anew();
+            held.next_serial();
             let steps = self.config.workload.steps;
             let response = match steps.query(false) {
                 None => None,

@@ -227,7 +227,7 @@ impl Votes {
 }
 
 impl TenureObserver for Majority {
-    fn hear(&self, event: Event, deadline_ms: Option<i64>) {
+    fn observe(&self, event: Event, deadline_ms: Option<i64>) {
         let (server, lock) = match &event {
             Event::Grant(tenure) | Event::Renew(tenure) | Event::Revive(tenure) => {
                 (tenure.server, tenure.lock)
@@ -244,7 +244,7 @@ impl TenureObserver for Majority {
                     ttl_ns,
                     by,
                 };
-                return self.hear(Event::Revive(revived), deadline_ms);
+                return self.observe(Event::Revive(revived), deadline_ms);
             }
             _ => return self.recorder.push(event),
         };

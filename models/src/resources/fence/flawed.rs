@@ -67,11 +67,11 @@ impl Fence for Flawed {
         ReadWriteFence.admit_write(memory, self.mask(proof), version)
     }
 
-    fn keeps_reads(&self) -> bool {
+    fn persists_reads(&self) -> bool {
         self.0 != Flaw::LazyPersistence
     }
 
     fn recovers(&self, stored: Memory) -> Memory {
-        if self.0 == Flaw::Volatile { Memory { bar: None, serial: 0, ..stored } } else { stored }
+        if self.0 == Flaw::Volatile { Memory { highest_token: None, serial: 0, ..stored } } else { stored }
     }
 }

@@ -28,7 +28,7 @@ impl LedgerChange {
             _ => (None, None),
         };
         let key = key.filter(|key| memory.keys.contains(key));
-        LedgerChange { value, bar: memory.bar, serial: memory.serial, key }
+        LedgerChange { value, bar: memory.highest_token, serial: memory.serial, key }
     }
 
     pub(super) fn redo(&self, state: &mut State) {
@@ -38,7 +38,7 @@ impl LedgerChange {
             Some(Value::Record(_) | Value::Charged(_)) | None => {}
         }
         // Concurrent transactions can commit out of token order.
-        (state.memory.bar, state.memory.serial) = state.memory.bar().max((self.bar, self.serial));
+        (state.memory.highest_token, state.memory.serial) = state.memory.bar().max((self.bar, self.serial));
         state.memory.keys.extend(self.key);
     }
 }

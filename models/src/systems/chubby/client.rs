@@ -115,12 +115,12 @@ impl ChubbyLock {
             return Ok(None);
         }
         let (token, sent_ns) = (Some(generation), self.session.hold());
-        Ok(Some(Grant { token, sent_ns, attempts: 1, decided_by: Decider::Server, way: OwnConnection }))
+        Ok(Some(Grant { token, sent_ns, attempts: 1, decided_by: Decider::Server, access: OwnConnection }))
     }
 }
 
 impl Lock for ChubbyLock {
-    type Way = OwnConnection;
+    type Access = OwnConnection;
 
     fn for_lock(&self, lock: LockId) -> Self {
         ChubbyLock { file: file_name(lock), ..self.clone() }

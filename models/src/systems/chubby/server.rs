@@ -46,11 +46,11 @@ pub(super) struct Server {
 impl Server {
     pub(super) fn new(node: &Node, member: &Rc<Member<Cell>>, registry: &Rc<Registry>) -> Rc<Self> {
         let terms = LessorConfig {
-            look_every: Duration::from_millis(500),
+            check_interval: Duration::from_millis(500),
             extend: Duration::ZERO,
             round_up_to: Duration::ZERO,
-            is_careful: true,
-            passes_on: false,
+            confirms_leadership: true,
+            forwards_revocations: false,
         };
         Rc::new(Server {
             node: node.clone(),
@@ -70,7 +70,7 @@ impl RequestHandler for Server {
     type Response = Response;
 
     async fn handle(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
-        if !self.member.standing().leads {
+        if !self.member.leader_status().is_ready_leader {
             return Response::NotMaster;
         }
         let by = header.by();
@@ -115,7 +115,7 @@ impl Server {
     /// Renews the lease and responds once at most a third of it remains.
     async fn keep_alive(&self, header: &Traced<()>, id: SessionId) -> Response {
         let Some(lease) = self.member.state().ttl(id) else { return Response::Expired };
-        let held = self.lessor.left(id).unwrap_or(lease).saturating_sub(lease / 3);
+        let held = self.lessor.remaining(id).unwrap_or(lease).saturating_sub(lease / 3);
         self.node.idle(held).await;
         if !self.has_master_lease().await {
             return Response::NotMaster;
@@ -133,11 +133,11 @@ impl Server {
     /// Returns `true` during the master lease. If that has run out, asks a majority for another.
     async fn has_master_lease(&self) -> bool {
         let asked_ns = self.node.monotonic_ns();
-        if self.master_until_ns.get() <= asked_ns && self.lessor.decides() {
-            let term = self.member.standing().term;
-            let is_confirmed = self.node.timeout(MASTER_LEASE, self.member.catch_up()).await.is_ok();
+        if self.master_until_ns.get() <= asked_ns && self.lessor.is_primary() {
+            let term = self.member.leader_status().term;
+            let is_confirmed = self.node.timeout(MASTER_LEASE, self.member.read_index()).await.is_ok();
             // A replica that has been deposed meanwhile gets its confirmation from the new master.
-            if is_confirmed && self.member.standing().term == term {
+            if is_confirmed && self.member.leader_status().term == term {
                 self.master_until_ns.set(asked_ns + MASTER_LEASE.as_nanos() as u64);
             }
         }
@@ -155,7 +155,7 @@ impl Server {
     async fn acquire(&self, header: &Traced<()>, file: &Text, id: SessionId, delay: Duration) -> Response {
         loop {
             let change = self.member.change();
-            if !self.member.standing().leads {
+            if !self.member.leader_status().is_ready_leader {
                 return Response::NotMaster;
             }
             if self.member.state().ttl(id).is_none() {

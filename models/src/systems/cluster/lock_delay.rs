@@ -47,7 +47,7 @@ impl LockDelay {
         loop {
             let change = member.change();
             self.sync(&*member.state());
-            if member.standing().leads {
+            if member.leader_status().is_ready_leader {
                 registry.set_delayed(self.is_any_delayed());
             }
             select(pin!(change), pin!(self.next_end())).await;

@@ -108,7 +108,7 @@ impl Registry {
         let (registry, observed) = (self.clone(), Rc::downgrade(group));
         group.observe(move |applied| {
             // Replicas that have diverged can give one grant different tokens. Only the client's is then meaningful.
-            if applied.is_first && observed.upgrade().is_some_and(|group| !group.breaches().is_empty()) {
+            if applied.is_first && observed.upgrade().is_some_and(|group| !group.violations().is_empty()) {
                 registry.recorder.discard_tokens();
             }
             registry.applied(applied);
@@ -131,7 +131,7 @@ impl Registry {
         if !applied.is_first {
             return;
         }
-        let command = applied.done.map(|(command, _)| command);
+        let command = applied.result.map(|(command, _)| command);
         if command.is_none() {
             self.tenures().set_leader(applied.leader);
             applied
@@ -140,7 +140,7 @@ impl Registry {
                 .into_iter()
                 .for_each(|state| self.ledger_recorder.record_recovery_if_changed(state));
         }
-        if let Some((begun, event)) = applied.done.and_then(|(_, output)| M::ledger_events(output)) {
+        if let Some((begun, event)) = applied.result.and_then(|(_, output)| M::ledger_events(output)) {
             begun.into_iter().for_each(|begun| self.ledger_recorder.begin(begun.clone()));
             self.ledger_recorder.record(event.clone());
         }
@@ -160,7 +160,7 @@ impl Registry {
                 end_cause,
             );
         }
-        if let Some((command, output)) = applied.done
+        if let Some((command, output)) = applied.result
             && let Some((hold, by)) = M::renewed_by(command, output)
             && let Some((lease, ttl)) = M::started_lease(command)
         {

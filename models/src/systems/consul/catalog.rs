@@ -43,11 +43,11 @@ pub struct Session {
     /// Whether invalidation deletes the session's keys (`Behavior: delete`) instead of releasing them.
     pub deletes: bool,
     /// The client's token source. Used only to record the history.
-    #[doc(alias = "token_source")]
-    pub index: Index,
+    #[serde(rename = "index")]
+    pub token_source: Index,
     /// The node ID of the health-checked client, or `None` without a health check.
-    #[doc(alias = "health_check")]
-    pub checked: Option<u32>,
+    #[serde(rename = "checked")]
+    pub health_check: Option<u32>,
 }
 
 /// The index that a client uses as its fencing token.
@@ -166,7 +166,7 @@ impl Catalog {
 
     /// Returns each session that has a health check, with its client.
     pub(super) fn checked_sessions(&self) -> impl Iterator<Item = (SessionId, NodeId)> {
-        self.sessions.iter().filter_map(|(id, session)| Some((*id, NodeId(session.checked?))))
+        self.sessions.iter().filter_map(|(id, session)| Some((*id, NodeId(session.health_check?))))
     }
 }
 
@@ -200,7 +200,7 @@ impl LockState for Catalog {
     fn ownership(&self, lock: LockId) -> Option<Ownership> {
         let pair = self.get(&lock_key(lock))?;
         let lease = pair.session?;
-        let token = match self.sessions.get(&lease)?.index {
+        let token = match self.sessions.get(&lease)?.token_source {
             Index::Modify => Some(pair.modify_index),
             Index::ModifyLate => None,
             Index::Lock => Some(pair.lock_index),

@@ -175,13 +175,13 @@ impl ConsulLock {
             return Ok(locked.map(|_| None)?);
         };
         let token = Some(if self.index == Index::Lock { pair.lock_index } else { pair.modify_index });
-        let (sent_ns, decided_by, way) = (self.session.hold(), Decider::Server, OwnConnection);
-        Ok(Some(Grant { token, sent_ns, attempts: 1, decided_by, way }))
+        let (sent_ns, decided_by, access) = (self.session.hold(), Decider::Server, OwnConnection);
+        Ok(Some(Grant { token, sent_ns, attempts: 1, decided_by, access }))
     }
 }
 
 impl Lock for ConsulLock {
-    type Way = OwnConnection;
+    type Access = OwnConnection;
 
     fn for_lock(&self, lock: LockId) -> Self {
         ConsulLock { key: lock_key(lock), session: self.session.another(), ..self.clone() }

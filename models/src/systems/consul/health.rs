@@ -80,7 +80,7 @@ impl Checks {
         let lull = Lull::of(&self.node);
         loop {
             lull.idle(&self.node, PROBE_INTERVAL).await;
-            if !self.member.standing().leads {
+            if !self.member.leader_status().is_ready_leader {
                 self.silent_since_ns.borrow_mut().clear();
                 continue;
             }

@@ -44,11 +44,11 @@ impl Server {
         check_fails_after: Option<Duration>,
     ) -> Rc<Self> {
         let terms = LessorConfig {
-            look_every: Duration::from_millis(100),
+            check_interval: Duration::from_millis(100),
             extend: Duration::ZERO,
             round_up_to: Duration::ZERO,
-            is_careful: false,
-            passes_on: false,
+            confirms_leadership: false,
+            forwards_revocations: false,
         };
         Rc::new(Server {
             node: node.clone(),
@@ -70,10 +70,10 @@ impl RequestHandler for Server {
     async fn handle(self: Rc<Self>, header: Traced<()>, request: Request) -> Response {
         let (begun_ns, timeout) = (self.node.monotonic_ns(), request.max_wait() + HOLD_TIMEOUT);
         let respond = async {
-            while !self.member.standing().leads {
-                let (change, forwarded) = (self.member.change(), header.before(request.clone()));
+            while !self.member.leader_status().is_ready_leader {
+                let (change, forwarded) = (self.member.change(), header.with_request(request.clone()));
                 // `canRetry`: only the lack of a leader is worth a wait. An unreachable leader is an error.
-                if self.member.standing().leader.is_some_and(|leader| leader != self.node.id()) {
+                if self.member.leader_status().leader.is_some_and(|leader| leader != self.node.id()) {
                     let response =
                         forward_to_leader::<Server>(&self.node, &self.member, SERVICE, timeout, forwarded);
                     return response.await.unwrap_or(Response::Unknown);
@@ -114,7 +114,7 @@ impl Server {
                 Response::Done(self.member.propose(end).await)
             }
             Request::Get { key, index, wait } => {
-                self.member.catch_up().await;
+                self.member.read_index().await;
                 let _ = self.node.timeout(wait, self.wait_for_change(&key, index)).await;
                 Response::Pair(self.member.state().get(&key).cloned())
             }

@@ -134,7 +134,7 @@ impl LockClient {
             rpc.replace_ended();
             rpc.connect_within(CONNECTION_TIMEOUT).await?;
             let request = Request { key: self.key, write: write.clone() };
-            Ok(rpc.call(Call(context.header().before(request))).await?.reply)
+            Ok(rpc.call(Call(context.header().with_request(request))).await?.reply)
         };
         driver.send(u64::MAX, attempt).await
     }
@@ -177,7 +177,7 @@ impl LockClient {
         })));
         // This variant reports a lease that no server has confirmed.
         let decided_by = if self.is(HOLDS_ON_503) { Decider::Client } else { Decider::Server };
-        Ok(Some(Grant { token: None, sent_ns, attempts: 1, decided_by, way: OwnConnection }))
+        Ok(Some(Grant { token: None, sent_ns, attempts: 1, decided_by, access: OwnConnection }))
     }
 
     fn begin_wait(&self) -> Wait {
@@ -203,7 +203,7 @@ impl LockClient {
 }
 
 impl Lock for LockClient {
-    type Way = OwnConnection;
+    type Access = OwnConnection;
 
     fn for_lock(&self, key: LockId) -> Self {
         LockClient { process: self.process.clone(), key, item: RefCell::default() }

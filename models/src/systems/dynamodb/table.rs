@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use fencepost_sim::{Incoming, Label, Message, Node, NodeId, World};
 
-use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, SERVERS};
+use crate::base::fault_targets::{FaultTargets, NodeCount, NodeInfo, SERVERS};
 use crate::base::rpc::Traced;
 use crate::recording::inspection::ServerState;
 use crate::systems::cluster::REQUEST;
@@ -26,7 +26,7 @@ pub(super) const FAULT_TARGETS: FaultTargets = FaultTargets {
     ..FaultTargets::server(&[NodeInfo {
         name: SERVICE,
         count: NodeCount::One,
-        meaning: "DynamoDB's endpoint, whose failure loses no item",
+        description: "DynamoDB's endpoint, whose failure loses no item",
         has_disk: false,
     }])
 };

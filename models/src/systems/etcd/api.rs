@@ -63,8 +63,7 @@ pub enum Request {
         /// The client's lease, which the client keeps alive.
         lease: LeaseId,
         /// Maximum wait, or `None` to wait indefinitely as a real server does.
-        #[doc(alias = "timeout")]
-        within: Option<Duration>,
+        timeout: Option<Duration>,
     },
 }
 
@@ -95,8 +94,7 @@ pub(crate) enum Response {
     /// `etcdserver: request timed out`. The outcome is indeterminate.
     TimedOut,
     /// The request was rejected and had no effect.
-    #[doc(alias = "Rejected")]
-    Refused(&'static str),
+    Rejected(&'static str),
 }
 
 impl Message for Request {}
@@ -108,7 +106,7 @@ impl ServerResponse for Response {
         match self {
             Response::TimedOut => Some(NoReply::TimedOut),
             Response::NoLeader => Some(NoReply::Disconnected),
-            Response::Refused(why) => Some(NoReply::Error(why)),
+            Response::Rejected(why) => Some(NoReply::Error(why)),
             _ => None,
         }
     }

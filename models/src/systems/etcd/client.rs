@@ -107,10 +107,10 @@ impl EtcdLock {
                 self.session.heartbeats.hold();
                 let (token, sent_ns) = (Some(key_value.create_revision), self.session.sent_ns());
                 let decided_by = if by_server { Decider::Server } else { Decider::Client };
-                let way = self
-                    .ledger_store
-                    .map_or(EtcdWay::Own, |ledger_store| ledger_store.access(&self.endpoints, &key_value));
-                Ok(Some(Grant { token, sent_ns, attempts: 1, decided_by, way }))
+                let access = self.ledger_store.map_or(EtcdWay::External, |ledger_store| {
+                    ledger_store.access(&self.endpoints, &key_value)
+                });
+                Ok(Some(Grant { token, sent_ns, attempts: 1, decided_by, access }))
             }
             Ok(None) | Err(NotLocked::SessionExpired) => {
                 if locked.is_err() {
@@ -137,7 +137,7 @@ impl EtcdLock {
         header: &Traced<()>,
         lease: LeaseId,
     ) -> Result<Option<KeyValue>, NotLocked> {
-        let request = Request::Lock { name: self.name.clone(), lease, within: Some(PROGRESS) };
+        let request = Request::Lock { name: self.name.clone(), lease, timeout: Some(PROGRESS) };
         match self.endpoints.wait(header, request).await {
             Ok(Response::Locked(key_value)) => Ok(Some(key_value)),
             Ok(_) => Ok(None),
@@ -148,7 +148,7 @@ impl EtcdLock {
 }
 
 impl Lock for EtcdLock {
-    type Way = EtcdWay;
+    type Access = EtcdWay;
 
     fn for_lock(&self, lock: LockId) -> Self {
         let name = lock_name(lock);

@@ -45,7 +45,7 @@ pub(super) const WITHOUT_KEEPALIVE: Setting = Setting::count(
 
 const FAMILY: Family = Family {
     name: "etcd-jepsen",
-    aims: &FAULT_TARGETS,
+    fault_targets: &FAULT_TARGETS,
     settings: &[COUNT, FSYNC, WITHOUT_KEEPALIVE],
     run: run_with::<OneServerEach>,
 };
@@ -168,11 +168,11 @@ impl JepsenLock {
         let sent_ns = lease.hold();
         self.lease.replace(Some(lease));
         let (token, decided_by) = (Some(key.create_revision), Decider::Server);
-        Ok(Some(Grant { token, sent_ns, attempts: 1, decided_by, way: OwnConnection }))
+        Ok(Some(Grant { token, sent_ns, attempts: 1, decided_by, access: OwnConnection }))
     }
 
     async fn lock_on_server(&self, header: &Traced<()>, lease: &Lease) -> Result<KeyValue, NoReply> {
-        let request = Request::Lock { name: self.name.clone(), lease: lease.id(), within: None };
+        let request = Request::Lock { name: self.name.clone(), lease: lease.id(), timeout: None };
         match self.server.call(header, request).await?.reply {
             Response::Locked(key) => Ok(key),
             _ => Err(NoReply::TimedOut),
@@ -181,7 +181,7 @@ impl JepsenLock {
 }
 
 impl Lock for JepsenLock {
-    type Way = OwnConnection;
+    type Access = OwnConnection;
 
     fn for_lock(&self, lock: LockId) -> Self {
         let mutex = Rc::new(Mutex::new(&self.server, lock_name(lock), self.waits));

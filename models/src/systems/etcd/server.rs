@@ -44,13 +44,13 @@ impl Server {
         registry: &Rc<Registry>,
     ) -> Rc<Self> {
         let terms = LessorConfig {
-            look_every: Duration::from_millis(500),
+            check_interval: Duration::from_millis(500),
             extend: ELECTION,
             round_up_to: Duration::ZERO,
             // Since 3.5.13 (etcd-io/etcd#15247).
-            is_careful: version.confirms_leadership(),
+            confirms_leadership: version.confirms_leadership(),
             // Real current releases still have a short window for this just after a pause.
-            passes_on: !version.confirms_leadership(),
+            forwards_revocations: !version.confirms_leadership(),
         };
         Rc::new(Server {
             node: node.clone(),
@@ -74,11 +74,11 @@ impl RequestHandler for Server {
             Request::WatchDelete { key, revision } => {
                 match self.node.timeout(PROGRESS, self.wait_for_delete(&key, revision)).await {
                     Ok(()) => Response::Deleted,
-                    Err(_) if self.member.standing().leader.is_none() => Response::NoLeader,
+                    Err(_) if self.member.leader_status().leader.is_none() => Response::NoLeader,
                     Err(_) => Response::Progress,
                 }
             }
-            Request::Lock { name, lease, within } => self.lock(&header, name, lease, within).await,
+            Request::Lock { name, lease, timeout } => self.lock(&header, name, lease, timeout).await,
             request => {
                 let result =
                     self.node.timeout(REQUEST_TIMEOUT, self.handle_non_blocking(&header, request)).await;
@@ -106,20 +106,20 @@ impl Server {
                 Response::Output(self.member.propose(revoke).await)
             }
             Request::Txn(txn) => match self.member.propose(Command::Txn(txn)).await {
-                Output::LeaseNotFound => Response::Refused(LEASE_NOT_FOUND),
+                Output::LeaseNotFound => Response::Rejected(LEASE_NOT_FOUND),
                 output => Response::Output(output),
             },
             Request::IfOwner(guarded) => match self.member.propose(Command::IfOwner(guarded)).await {
                 Output::Ledger(done) => Response::Ledger(done.response),
-                _ => Response::Refused(NOT_OWNER),
+                _ => Response::Rejected(NOT_OWNER),
             },
             Request::Get(key) => {
-                self.member.catch_up().await;
+                self.member.read_index().await;
                 let store = self.member.state();
                 Response::Found(store.get(&key).cloned(), store.revision())
             }
             Request::GetLastCreate { prefix, max_create_revision } => {
-                self.member.catch_up().await;
+                self.member.read_index().await;
                 let store = self.member.state();
                 Response::Found(store.last_created(&prefix, max_create_revision).cloned(), store.revision())
             }
@@ -154,8 +154,8 @@ impl Server {
         };
         match locked {
             Ok(Ok(key_value)) => Response::Locked(key_value),
-            Ok(Err(NotLocked::SessionExpired)) => Response::Refused(LEASE_NOT_FOUND),
-            Ok(Err(NotLocked::NoReply(NoReply::Error(why)))) => Response::Refused(why),
+            Ok(Err(NotLocked::SessionExpired)) => Response::Rejected(LEASE_NOT_FOUND),
+            Ok(Err(NotLocked::NoReply(NoReply::Error(why)))) => Response::Rejected(why),
             Ok(Err(_)) => Response::TimedOut,
             Err(_) => match mutex.unlock(header, lease).await {
                 Ok(true) => Response::Progress,
@@ -166,8 +166,8 @@ impl Server {
     }
 
     async fn keep_alive(&self, header: &Traced<()>, id: LeaseId) -> Response {
-        while !self.lessor.decides() {
-            let request = header.before(Request::LeaseKeepAlive { id });
+        while !self.lessor.is_primary() {
+            let request = header.with_request(Request::LeaseKeepAlive { id });
             let result =
                 forward_to_leader::<Server>(&self.node, &self.member, SERVICE, REQUEST_TIMEOUT, request)
                     .await;

@@ -174,7 +174,7 @@ impl LeaseLock {
 }
 
 impl Lock for LeaseLock {
-    type Way = OwnConnection;
+    type Access = OwnConnection;
 
     fn for_lock(&self, lock: LockId) -> Self {
         let observed = self.observed_others.borrow_mut().entry(lock).or_default().clone();
@@ -189,8 +189,8 @@ impl Lock for LeaseLock {
         Ok(written.map(|(lease, sent_ns)| {
             // With a shared identity, the API server cannot tell whose lease it is, so that is the client's conclusion.
             let decided_by = if self.shares_identity { Decider::Client } else { Decider::Server };
-            let (token, way) = (Some(lease.since_version), OwnConnection);
-            Grant { token, sent_ns, attempts: 1, decided_by, way }
+            let (token, access) = (Some(lease.since_version), OwnConnection);
+            Grant { token, sent_ns, attempts: 1, decided_by, access }
         }))
     }
 

@@ -37,7 +37,7 @@ impl RequestHandler for Server {
         let respond = async {
             match request {
                 Request::Get(name) => {
-                    self.member.catch_up().await;
+                    self.member.read_index().await;
                     Response::Found(self.member.state().get(&name).cloned())
                 }
                 Request::Update(update) => Response::Updated(self.member.propose(update).await),

@@ -70,7 +70,7 @@ impl<L: KvLock> Adapter<L> {
 }
 
 impl<L: KvLock> Lock for Adapter<L> {
-    type Way = OwnConnection;
+    type Access = OwnConnection;
 
     fn for_lock(&self, key: LockId) -> Self {
         Adapter { client: self.client.clone(), key, instances: self.instances.clone() }
@@ -91,7 +91,7 @@ impl<L: KvLock> Lock for Adapter<L> {
             sent_ns: kv.confirm()?,
             attempts: 1,
             decided_by,
-            way: OwnConnection,
+            access: OwnConnection,
         }))
     }
 

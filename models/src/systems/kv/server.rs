@@ -8,7 +8,7 @@ use fencepost_sim::{Incoming, Node, NodeId, World};
 
 use super::api::{Record, Records, Request, Response, SERVICE, Write};
 use super::observer::Observer;
-use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
+use crate::base::fault_targets::{FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
 use crate::base::rpc::Traced;
 use crate::systems::cluster::REQUEST;
 
@@ -20,7 +20,7 @@ pub(super) const FAULT_TARGETS: FaultTargets = FaultTargets {
     nodes: &[NodeInfo {
         name: SERVICE,
         count: NodeCount::One,
-        meaning: "the key-value server",
+        description: "the key-value server",
         has_disk: true,
     }],
     all: Some(SERVERS),

@@ -11,7 +11,7 @@ use std::time::Duration;
 use fencepost_sim::{Node, NodeId, World};
 
 use super::MYSQL;
-use crate::base::aims::EVERYBODY;
+use crate::base::fault_targets::ALL_NODES;
 use crate::base::rpc::Rpc;
 use crate::systems::postgres::engine::{ControlRequest, ServerStatus};
 
@@ -53,7 +53,7 @@ pub(super) fn add(world: &mut World, ids: [NodeId; 2], timers: Timers, waits_for
     let decision = Rc::new(Cell::new(Decision { source: 0, timeline: Some(1) }));
     world.add_node("controller", move |node| {
         let (servers, decision) =
-            (ids.map(|id| Rpc::new(&node, id, MYSQL.control, POLL).idly()), decision.clone());
+            (ids.map(|id| Rpc::new(&node, id, MYSQL.control, POLL).background()), decision.clone());
         let (silent_since_ns, demoted_ns) = (None, None);
         Controller { node, ids, servers, decision, timers, waits_for_standby, silent_since_ns, demoted_ns }
             .run()
@@ -67,7 +67,7 @@ fn has_role(status: ServerStatus) -> bool {
 
 impl Controller {
     async fn run(mut self) {
-        self.node.enter_role(EVERYBODY.name);
+        self.node.enter_role(ALL_NODES.name);
         loop {
             self.node.idle(POLL).await;
             let (Decision { source, timeline }, asked_ns) = (self.decision.get(), self.node.monotonic_ns());

@@ -9,7 +9,7 @@ use fencepost_checker::history::{self, LockId};
 use fencepost_sim::{FaultEvent, Node, World};
 
 use super::{KEEPALIVE, MYSQL, WAIT_TIMEOUT, client, plan};
-use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, SERVERS};
+use crate::base::fault_targets::{FaultTargets, NodeCount, NodeInfo, SERVERS};
 use crate::client::lock::{Family, Service};
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
@@ -24,12 +24,12 @@ pub(super) const ONE_NODE: &str = "mysql-galera-one-node";
 
 pub(super) const FAMILY: Family = Family {
     name: "mysql-galera",
-    aims: &FaultTargets {
+    fault_targets: &FaultTargets {
         all: Some(SERVERS),
         ..FaultTargets::server(&[NodeInfo {
             name: "mysql",
-            count: NodeCount::These(SERVER_COUNT),
-            meaning: "a writable database server with its own named locks",
+            count: NodeCount::Fixed(SERVER_COUNT),
+            description: "a writable database server with its own named locks",
             has_disk: true,
         }])
     },

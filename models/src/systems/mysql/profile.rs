@@ -46,7 +46,7 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
         Algorithm::Named(_) => (Lifetime::Connection, "mysql-replicated-get-lock"),
         Algorithm::Row(_) => (Lifetime::Transaction, "mysql-replicated-for-update"),
     };
-    let is_alone = !lifetime.has_lease() && lock.data == DataPlacement::Elsewhere;
+    let is_alone = !lifetime.has_lease() && lock.data == DataPlacement::Separate;
     let terms = ProofTerms {
         // Recovery rolls back a commit that is missing from the binary log (MySQL bug 75519).
         durability: &["sync_binlog=1 if the binary log is on"],

@@ -13,7 +13,7 @@ use fencepost_sim::{FaultEvent, Node, World};
 
 use super::controller::{self, Timers};
 use super::{FSYNC, ISOLATION, KEEPALIVE, LOCK_WAIT_TIMEOUT, MYSQL, WAIT_TIMEOUT, client, plan, timeout};
-use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
+use crate::base::fault_targets::{FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, Service};
 use crate::harness::advice::{Advice, Hazard};
@@ -68,18 +68,18 @@ pub(crate) const ADVICE: &[Advice] = &[
 
 pub(super) const FAMILY: Family = Family {
     name: "mysql-replicated",
-    aims: &FaultTargets {
+    fault_targets: &FaultTargets {
         nodes: &[
             NodeInfo {
                 name: "mysql",
-                count: NodeCount::These(2),
-                meaning: "a database server; mysql-1 is the initial primary (source)",
+                count: NodeCount::Fixed(2),
+                description: "a database server; mysql-1 is the initial primary (source)",
                 has_disk: true,
             },
             NodeInfo {
                 name: "controller",
                 count: NodeCount::One,
-                meaning: "the process that promotes the replica, as Orchestrator does",
+                description: "the process that promotes the replica, as Orchestrator does",
                 has_disk: false,
             },
         ],

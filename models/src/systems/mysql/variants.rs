@@ -4,7 +4,7 @@ use fencepost_checker::history::CheckDepth;
 
 use super::{FAMILY, defects, galera, replicated};
 use crate::client::advice::KnownDefect;
-use crate::client::lock::DataPlacement::{self, Beside, Elsewhere, WithLock};
+use crate::client::lock::DataPlacement::{self, Colocated, Separate, WithLock};
 use crate::client::lock::{Family, LockInfo};
 use crate::systems::postgres::engine::{KeptSteps, LeaseVariant, Step};
 
@@ -55,7 +55,7 @@ pub(super) struct Variant {
 
 const VARIANTS: &[Variant] = &[
     lock("mysql-get-lock", "GET_LOCK; writes in the same session", Named(&GET_LOCK), WithLock),
-    lock("mysql-get-lock-elsewhere", "GET_LOCK; data outside the database", Named(&GET_LOCK), Elsewhere),
+    lock("mysql-get-lock-elsewhere", "GET_LOCK; data outside the database", Named(&GET_LOCK), Separate),
     lock(
         "mysql-get-lock-early-snapshot",
         "GET_LOCK in a transaction that has already read a table",
@@ -68,7 +68,7 @@ const VARIANTS: &[Variant] = &[
         "mysql-get-lock-early-release",
         "GET_LOCK, released before the write commits",
         Named(&KeptSteps { after: &["BEGIN"], release: &[RELEASE_LOCK, Step::Commit], ..GET_LOCK }),
-        Beside,
+        Colocated,
     )
     .with(&defects::EARLY_RELEASE)
     .corrected_by("mysql-get-lock"),
@@ -82,7 +82,7 @@ const VARIANTS: &[Variant] = &[
         "mysql-for-update-elsewhere",
         "SELECT … FOR UPDATE; data outside the database",
         Row(&FOR_UPDATE),
-        Elsewhere,
+        Separate,
     ),
     lock(
         "mysql-for-update-early-snapshot",
@@ -96,12 +96,12 @@ const VARIANTS: &[Variant] = &[
         "mysql-for-update-ignores-timeout",
         "SELECT … FOR UPDATE; carries on after a lock wait timeout (error 1205)",
         Row(&KeptSteps { ignores_timeout: true, ..FOR_UPDATE }),
-        Beside,
+        Colocated,
     )
     .with(&defects::IGNORED_TIMEOUT)
     .corrected_by("mysql-for-update"),
-    lock("mysql-lease", "lease row with an owner and an expiry time", SERVER_CLOCK, Elsewhere),
-    lock("mysql-lease-client-clock", "lease row timed on the clients' clocks", CLIENT_CLOCK, Elsewhere)
+    lock("mysql-lease", "lease row with an owner and an expiry time", SERVER_CLOCK, Separate),
+    lock("mysql-lease-client-clock", "lease row timed on the clients' clocks", CLIENT_CLOCK, Separate)
         .corrected_by("mysql-lease"),
     lock(
         "mysql-replicated-get-lock",
@@ -114,7 +114,7 @@ const VARIANTS: &[Variant] = &[
         "mysql-replicated-get-lock-elsewhere",
         "GET_LOCK with failover; data outside the database",
         Named(&GET_LOCK),
-        Elsewhere,
+        Separate,
     )
     .on(&replicated::FAMILY),
     lock(
@@ -124,17 +124,16 @@ const VARIANTS: &[Variant] = &[
         WithLock,
     )
     .on(&replicated::FAMILY),
-    lock("mysql-replicated-lease", "lease row with failover", SERVER_CLOCK, Elsewhere)
-        .on(&replicated::FAMILY),
+    lock("mysql-replicated-lease", "lease row with failover", SERVER_CLOCK, Separate).on(&replicated::FAMILY),
     lock(
         "mysql-replicated-lease-client-clock",
         "lease row with failover, timed on the clients' clocks",
         CLIENT_CLOCK,
-        Elsewhere,
+        Separate,
     )
     .on(&replicated::FAMILY)
     .corrected_by("mysql-replicated-lease"),
-    lock("mysql-galera", "GET_LOCK on any of three nodes; external data", Named(&GET_LOCK), Elsewhere)
+    lock("mysql-galera", "GET_LOCK on any of three nodes; external data", Named(&GET_LOCK), Separate)
         .on(&galera::FAMILY)
         .with(&defects::ANY_NODE)
         .corrected_by(galera::ONE_NODE),
@@ -142,7 +141,7 @@ const VARIANTS: &[Variant] = &[
         galera::ONE_NODE,
         "GET_LOCK on the first node that responds, as behind a single-writer proxy",
         Named(&GET_LOCK),
-        Elsewhere,
+        Separate,
     )
     .on(&galera::FAMILY)
     .with(&defects::CHANGED_NODE),
@@ -162,7 +161,7 @@ const fn lock(
         tokens: is_lease,
         check,
         renews: is_lease,
-        slip: None,
+        misuse: None,
         data,
     };
     Variant { info, algorithm, corrected: None, defect: None }

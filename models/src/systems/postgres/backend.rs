@@ -134,7 +134,7 @@ impl Backend {
         let result = match &traced.request {
             Command::Sql { sql, parameters } => self.execute(sql, parameters).await.map(Reply::Rows),
             Command::Ledger(request) => {
-                self.call_ledger(traced.header().before(request.clone())).await.map(Reply::Ledger)
+                self.call_ledger(traced.header().with_request(request.clone())).await.map(Reply::Ledger)
             }
         };
         self.alarms.stop(Alarm::Statement);

@@ -34,8 +34,7 @@ use crate::harness::config::RunConfig;
 #[derive(Clone, Debug)]
 pub enum PostgresLock {
     /// A row lock or advisory lock, managed by the server.
-    #[doc(alias = "server-managed")]
-    Kept(KeptLock),
+    ServerManaged(KeptLock),
     /// A lease row.
     Lease(LeaseLock),
 }
@@ -47,7 +46,7 @@ impl PostgresLock {
             Algorithm::Kept(kind) | Algorithm::Pooled(kind) => {
                 let kept =
                     KeptLock::new(node, &endpoint, lock, kind.steps(), min_session_lifetime(config), config);
-                PostgresLock::Kept(if has_pooler(config.lock) { kept.pooled(config) } else { kept })
+                PostgresLock::ServerManaged(if has_pooler(config.lock) { kept.pooled(config) } else { kept })
             }
             Algorithm::Lease(variant) => {
                 PostgresLock::Lease(LeaseLock::new(node, &endpoint, lock, variant, config))
@@ -65,18 +64,18 @@ fn key(lock: LockId) -> Value {
 macro_rules! with {
     ($any:expr, $lock:ident => $do:expr) => {
         match $any {
-            PostgresLock::Kept($lock) => $do,
+            PostgresLock::ServerManaged($lock) => $do,
             PostgresLock::Lease($lock) => $do,
         }
     };
 }
 
 impl Lock for PostgresLock {
-    type Way = PostgresWay;
+    type Access = PostgresWay;
 
     fn for_lock(&self, lock: LockId) -> Self {
         match self {
-            PostgresLock::Kept(client) => PostgresLock::Kept(client.for_lock(lock)),
+            PostgresLock::ServerManaged(client) => PostgresLock::ServerManaged(client.for_lock(lock)),
             PostgresLock::Lease(client) => PostgresLock::Lease(client.for_lock(lock)),
         }
     }

@@ -79,7 +79,7 @@ impl Plan {
 }
 
 fn durable_ledger(recorder: &Rc<Recorder>, config: &RunConfig) -> Option<Rc<DurableLedger>> {
-    (config.data() != DataPlacement::Elsewhere).then(|| Rc::new(DurableLedger::new(recorder, config)))
+    (config.data() != DataPlacement::Separate).then(|| Rc::new(DurableLedger::new(recorder, config)))
 }
 
 impl Postgres {

@@ -142,7 +142,7 @@ impl LedgerStore {
                 charged.version = version;
                 charged.debits.retain(|debit| !later.contains(debit));
             }
-            Response::Done | Response::Refused(_) => return,
+            Response::Done | Response::Rejected(_) => return,
         }
         if let Event::Apply(apply) = event {
             apply.version_read = Some(version);
@@ -209,7 +209,7 @@ mod tests {
                     let debit = Debit { id: DebitId(id), invoice: JobId(id), amount: 1 };
                     let charge = Charge { base_version: None, debit };
                     let request = Request::Charge { token: None, serial: id, charge, key: None };
-                    assert_eq!(link.call(header.before(request)).await, Ok(Response::Done));
+                    assert_eq!(link.call(header.with_request(request)).await, Ok(Response::Done));
                 } else {
                     link.execute(&header, sql, &[]).await.unwrap();
                 }

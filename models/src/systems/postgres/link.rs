@@ -127,7 +127,7 @@ impl Link {
         timeout: Duration,
     ) -> Result<Rows, NoReply> {
         let command = Command::Sql { sql, parameters: parameters.to_vec() };
-        match self.request(header.before(command), timeout.max(self.timeout)).await? {
+        match self.request(header.with_request(command), timeout.max(self.timeout)).await? {
             Reply::Rows(rows) => Ok(rows),
             other => unreachable!("unexpected response to SQL: {other:?}"),
         }
@@ -136,7 +136,7 @@ impl Link {
     /// Calls a function of the ledger.
     pub(super) async fn call(&self, request: Traced<ledger::Request>) -> Result<ledger::Response, NoReply> {
         let header = request.header();
-        match self.request(header.before(Command::Ledger(request.request)), self.timeout).await? {
+        match self.request(header.with_request(Command::Ledger(request.request)), self.timeout).await? {
             Reply::Ledger(response) => Ok(response),
             other => unreachable!("unexpected response to a ledger request: {other:?}"),
         }

@@ -10,7 +10,7 @@ use fencepost_sim::{Incoming, Label, Message, Node, NodeId, Task};
 use super::database::Database;
 use super::replicated::FAULT_TARGETS;
 use super::{RESTART, ServerSetup, accept_clients, records, replication};
-use crate::base::aims::PRIMARY;
+use crate::base::fault_targets::PRIMARY;
 use crate::recording::authority::Authority;
 
 /// A controller's request to its server.

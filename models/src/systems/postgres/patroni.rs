@@ -124,15 +124,17 @@ impl Patroni {
             node: node.clone(),
             config,
             own: with.server,
-            server: Rpc::new(&node, with.server, POSTGRES.control, retry_timeout).idly(),
+            server: Rpc::new(&node, with.server, POSTGRES.control, retry_timeout).background(),
             others: with
                 .others
                 .iter()
-                .map(|peer| Rpc::new(&node, *peer, REST, REST_TIMEOUT).idly())
+                .map(|peer| Rpc::new(&node, *peer, REST, REST_TIMEOUT).background())
                 .collect(),
-            store: Rpc::new(&node, with.store, STORE, retry_timeout / 3).idly(),
-            watch: Rpc::new(&node, with.store, STORE, loop_wait).idly(),
-            watchdog: with.watchdog.map(|watchdog| Rpc::new(&node, watchdog, WATCHDOG, retry_timeout).idly()),
+            store: Rpc::new(&node, with.store, STORE, retry_timeout / 3).background(),
+            watch: Rpc::new(&node, with.store, STORE, loop_wait).background(),
+            watchdog: with
+                .watchdog
+                .map(|watchdog| Rpc::new(&node, watchdog, WATCHDOG, retry_timeout).background()),
             leads: Cell::new(false),
             down_since_ns: Cell::new(None),
         };
@@ -286,7 +288,7 @@ impl Patroni {
 /// Reports the local server's status to peers.
 async fn serve_requests(node: Node, server: NodeId, timeout: Duration) {
     let inbox = node.bind::<ControlRequest, ServerStatus>(REST).ignoring_endings();
-    let server = Rpc::new(&node, server, POSTGRES.control, timeout).idly();
+    let server = Rpc::new(&node, server, POSTGRES.control, timeout).background();
     loop {
         let (peer, incoming) = inbox.recv().await;
         if let Incoming::Message(_) = incoming

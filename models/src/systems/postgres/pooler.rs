@@ -112,7 +112,9 @@ impl Pool {
                 Err(_) if in_transaction => return None,
                 Err(_) => {
                     // `server_reset_query`
-                    session.send(header.before(Command::Sql { sql: "DISCARD ALL", parameters: Vec::new() }));
+                    session.send(
+                        header.with_request(Command::Sql { sql: "DISCARD ALL", parameters: Vec::new() }),
+                    );
                     return session.recv().await.is_ok().then_some(session);
                 }
             };

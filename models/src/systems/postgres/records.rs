@@ -118,7 +118,7 @@ impl Records {
         let living =
             leases.iter().filter(|(_, lease)| lease.until_ms().is_none_or(|until_ms| now_ms <= until_ms));
         let held: Vec<_> = living.map(|(&lock, &lease)| (lock, lease.owner, lease.until_ms())).collect();
-        self.tenures.has_only(self.server(), &held);
+        self.tenures.replace_grants(self.server(), &held);
     }
 
     /// Records a committed change to a lease row. The clock may have jumped since the statement read it, and the client

@@ -16,7 +16,7 @@ use super::engine::{Group, Topology};
 use super::link::Endpoint;
 use super::patroni::{self, Config, Deployment, Keys, Patroni, Synchronous};
 use super::{COMMIT, FSYNC, IDLE, KEEPALIVE, ROW_LOCKED, USER_TIMEOUT, plan};
-use crate::base::aims::{EVERYBODY, FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
+use crate::base::fault_targets::{ALL_NODES, FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, Service};
 use crate::harness::advice::{ANY, Advice, Hazard};
@@ -68,7 +68,7 @@ pub(crate) const ADVICE: &[Advice] = &[
 
 pub(super) const FAMILY: Family = Family {
     name: "postgres-patroni",
-    aims: &FAULT_TARGETS,
+    fault_targets: &FAULT_TARGETS,
     settings: &[
         IDLE,
         KEEPALIVE,
@@ -90,26 +90,26 @@ pub(super) const FAULT_TARGETS: FaultTargets = FaultTargets {
     nodes: &[
         NodeInfo {
             name: "postgres",
-            count: NodeCount::These(SERVER_COUNT),
-            meaning: "a database server; postgres-1 is the initial primary",
+            count: NodeCount::Fixed(SERVER_COUNT),
+            description: "a database server; postgres-1 is the initial primary",
             has_disk: true,
         },
         NodeInfo {
             name: "patroni",
-            count: NodeCount::These(SERVER_COUNT),
-            meaning: "the failover controller of a database server, on the same host",
+            count: NodeCount::Fixed(SERVER_COUNT),
+            description: "the failover controller of a database server, on the same host",
             has_disk: false,
         },
         NodeInfo {
             name: "watchdog",
-            count: NodeCount::These(SERVER_COUNT),
-            meaning: "the watchdog of a database host, if `patroni_watchdog` is on",
+            count: NodeCount::Fixed(SERVER_COUNT),
+            description: "the watchdog of a database host, if `patroni_watchdog` is on",
             has_disk: false,
         },
         NodeInfo {
             name: "store",
             count: NodeCount::One,
-            meaning: "the store that holds Patroni's leader key",
+            description: "the store that holds Patroni's leader key",
             has_disk: false,
         },
     ],
@@ -174,7 +174,7 @@ fn add_controllers(world: &mut World, hosts: &[HostId], servers: &[NodeId], conf
         let watchdog = (config.settings.choice(&WATCHDOG) == "on")
             .then(|| world.add_node_on(host, &format!("watchdog-{number}"), guard));
         world.add_node_on(host, &format!("patroni-{number}"), move |node| {
-            node.enter_role(EVERYBODY.name);
+            node.enter_role(ALL_NODES.name);
             let names = (1..=SERVER_COUNT).map(|other| format!("patroni-{other}"));
             let others = names.filter(|name| *name != node.name()).map(|name| node.lookup(&name)).collect();
             Patroni::run(node, patroni_config, Deployment { server, others, store, watchdog })

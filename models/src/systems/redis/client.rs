@@ -103,7 +103,7 @@ impl RedisLock {
         match self.redis.execute_once(&context.header(), wait).await {
             Ok(replied) => Ok(copies.is_satisfied_by(&replied.reply)),
             Err(NoReply::Error(why)) if why == RedisError::NoAppendonly.message() => {
-                Err(NotGranted::Refused(why))
+                Err(NotGranted::Rejected(why))
             }
             Err(_) => Ok(false),
         }
@@ -155,7 +155,7 @@ impl RedisLock {
 }
 
 impl Lock for RedisLock {
-    type Way = OwnConnection;
+    type Access = OwnConnection;
 
     fn for_lock(&self, lock: LockId) -> Self {
         RedisLock { resource_name: lock_key(lock), counter: token_key(lock), ..self.clone() }
@@ -174,7 +174,7 @@ impl Lock for RedisLock {
                 self.node.point("after-acquire").await;
                 let has_counter = self.unanswered_acquire != UnansweredAcquire::Resumed;
                 let (token, decided_by) = (has_counter.then_some(token.unsigned_abs()), Decider::Server);
-                Ok(Some(Grant { token, sent_ns, attempts: 1, decided_by, way: OwnConnection }))
+                Ok(Some(Grant { token, sent_ns, attempts: 1, decided_by, access: OwnConnection }))
             }
             Ok(_) => Ok(None),
             Err(no_reply) => {

@@ -38,7 +38,7 @@ use super::primary::{Directory, PrimaryLocator};
 use super::profile::LEASE;
 use super::replication::{self, REPLICA};
 use super::server::Server;
-use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, PRIMARY, Role, SERVERS};
+use crate::base::fault_targets::{FaultTargets, NodeCount, NodeInfo, PRIMARY, Role, SERVERS};
 use crate::base::setting::{Setting, settings};
 use crate::client::lock::{Family, LockInfo};
 use crate::client::profile::{Deployment, Profile};
@@ -72,7 +72,7 @@ const FULL_COVERAGE: Setting = Setting::choice(
 
 const FAMILY: Family = Family {
     name: "redis-cluster",
-    aims: &FAULT_TARGETS,
+    fault_targets: &FAULT_TARGETS,
     settings: settings![
         &[NODE_TIMEOUT, FULL_COVERAGE],
         migration::SETTINGS,
@@ -122,27 +122,27 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
 const SHARD: Role = Role {
     name: "shard",
     plural: "shards",
-    meaning: "a Redis Cluster node whose shard does not store the lock",
+    description: "a Redis Cluster node whose shard does not store the lock",
 };
 
 const FAULT_TARGETS: FaultTargets = FaultTargets {
     nodes: &[
         NodeInfo {
             name: "redis",
-            count: NodeCount::These(3),
-            meaning: "a node of the lock's shard; redis-1 is the initial primary",
+            count: NodeCount::Fixed(3),
+            description: "a node of the lock's shard; redis-1 is the initial primary",
             has_disk: true,
         },
         NodeInfo {
             name: "shard",
-            count: NodeCount::These(2),
-            meaning: "the initial primary of another shard",
+            count: NodeCount::Fixed(2),
+            description: "the initial primary of another shard",
             has_disk: true,
         },
         NodeInfo {
             name: "shard-replica",
-            count: NodeCount::These(2),
-            meaning: "the initial replica of another shard",
+            count: NodeCount::Fixed(2),
+            description: "the initial replica of another shard",
             has_disk: true,
         },
     ],

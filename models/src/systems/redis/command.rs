@@ -217,15 +217,12 @@ pub enum Script {
 pub enum Reentrance {
     /// Acquire. If the lock is free or the caller owns it, increments the hold count, resets the TTL and
     /// returns `nil`. Otherwise returns `PTTL`.
-    #[doc(alias = "acquire")]
-    Enter,
+    Acquire,
     /// Renew. If the caller owns the lock, resets the TTL and returns 1. Otherwise returns 0.
-    #[doc(alias = "renew")]
-    Stay,
+    Renew,
     /// Release. If the caller owns the lock, decrements the hold count and returns 1 if that deleted the key,
     /// or 0 if not. Otherwise returns `nil`.
-    #[doc(alias = "release")]
-    Leave,
+    Release,
 }
 
 /// A server's response to a command.

@@ -11,7 +11,7 @@ use super::persistence::Persistence;
 use super::primary::PrimaryLocator;
 use super::records::Records;
 use super::{AnyRedisLock, COMMAND, declaration};
-use crate::base::aims::Point;
+use crate::base::fault_targets::Point;
 use crate::base::setting::Setting;
 use crate::client::lock::Service;
 use crate::harness::advice::{ANY, Advice, Hazard};
@@ -37,8 +37,8 @@ pub(super) const POINTS: &[Point] = &[
     COMMAND,
     Point {
         name: "stream",
-        meaning: "in the primary, after it responds to clients, before it replicates the changes",
-        by: "primary",
+        description: "in the primary, after it responds to clients, before it replicates the changes",
+        role: "primary",
     },
 ];
 

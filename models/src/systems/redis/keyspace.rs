@@ -41,8 +41,8 @@ pub enum Change {
         /// Its last value.
         value: Text,
         /// The cause of the deletion.
-        #[doc(alias = "cause")]
-        why: Deletion,
+        #[serde(rename = "why")]
+        cause: Deletion,
     },
 }
 
@@ -301,7 +301,7 @@ impl Keyspace {
 
     pub(super) fn delete(&mut self, key: &Text, why: Deletion, changes: &mut Vec<Change>) {
         if let Some(item) = self.put(key, None) {
-            changes.push(Change::Deleted { key: key.clone(), value: item.value, why });
+            changes.push(Change::Deleted { key: key.clone(), value: item.value, cause: why });
         }
     }
 }
@@ -339,7 +339,7 @@ mod tests {
         keys.expire_cycle(1_499, &mut changes);
         assert_eq!(changes, []);
         keys.expire_cycle(1_500, &mut changes);
-        let deleted = Change::Deleted { key: text("lock"), value: text("a"), why: Deletion::Expired };
+        let deleted = Change::Deleted { key: text("lock"), value: text("a"), cause: Deletion::Expired };
         assert_eq!(changes, [deleted]);
     }
 

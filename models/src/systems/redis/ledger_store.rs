@@ -52,7 +52,7 @@ impl fmt::Debug for LedgerStore {
 impl LedgerStore {
     /// Returns `None` if the run keeps its data elsewhere.
     pub(super) fn new(recorder: &Rc<Recorder>, config: &RunConfig) -> Option<Rc<Self>> {
-        if config.data() == DataPlacement::Elsewhere {
+        if config.data() == DataPlacement::Separate {
             return None;
         }
         let ledger = Ledger::new((config.make_fence)(config.fence), config.balance);
@@ -80,7 +80,7 @@ impl LedgerStore {
             return None;
         }
         let request =
-            traced.header().before(serde_json::from_str(value).expect("the client sends a request"));
+            traced.header().with_request(serde_json::from_str(value).expect("the client sends a request"));
         self.move_to(revision_in(keys));
         let (mut ledger, mut revisions) = (self.ledger.borrow_mut(), self.revisions.borrow_mut());
         let (event, response, change) = ledger.prepare(&[], &request);

@@ -34,7 +34,7 @@ use super::profile::LEASE;
 use super::records::Records;
 use super::replication::{self, MIN_REPLICAS, Member, NEEDS_A_REPLICA, REPLICA, Standing};
 use super::server::{Gate, Server};
-use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
+use crate::base::fault_targets::{FaultTargets, NodeCount, NodeInfo, PRIMARY, SERVERS};
 use crate::base::setting::{Setting, Settings, settings};
 use crate::base::signal::Signal;
 use crate::client::lock::{Family, LockInfo};
@@ -74,7 +74,7 @@ pub(super) const ADVICE: &[Advice] = &[
 
 const MANAGED: Family = Family {
     name: "redis-managed",
-    aims: &FAULT_TARGETS,
+    fault_targets: &FAULT_TARGETS,
     settings: settings![
         &[DETECTION, PROMOTION, DNS_DELAY, REPLACEMENT, OLD_PRIMARY, CLOSE_ON_REPLICA_WRITE, REPLICAS],
         super::replication::SETTINGS,
@@ -149,14 +149,14 @@ const FAULT_TARGETS: FaultTargets = FaultTargets {
     nodes: &[
         NodeInfo {
             name: "redis",
-            count: NodeCount::These(3),
-            meaning: "a managed lock server; redis-1 is the initial primary",
+            count: NodeCount::Fixed(3),
+            description: "a managed lock server; redis-1 is the initial primary",
             has_disk: false,
         },
         NodeInfo {
             name: "controller",
             count: NodeCount::One,
-            meaning: "the control plane of the managed service, which replaces a failed primary",
+            description: "the control plane of the managed service, which replaces a failed primary",
             has_disk: false,
         },
     ],

@@ -141,7 +141,7 @@ fn would_store(command: &Command, keys: &Keyspace, now_ms: i64) -> bool {
             Script::Acquire { .. } => true,
             Script::ExtendOrCreate { key, .. } => keys.read_only(now_ms, key).is_none(),
             // The hold count is updated with `HINCRBY`.
-            Script::Reentrant { step, .. } => *step != Reentrance::Stay,
+            Script::Reentrant { step, .. } => *step != Reentrance::Renew,
             Script::CompareAndDelete { .. } | Script::CompareAndExtend { .. } => false,
         },
         Command::Pexpire { .. }

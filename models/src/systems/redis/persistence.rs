@@ -73,7 +73,7 @@ pub(super) const ADVICE: &[Advice] = &[
     // A server also syncs its configuration file when its role changes.
     Advice::on(&FSYNC)
         .needs(&PERSISTENCE, PERSISTENT)
-        .or_on("deployments with replicas", |lock| lock.family.aims.roles.contains(&REPLICA)),
+        .or_on("deployments with replicas", |lock| lock.family.fault_targets.roles.contains(&REPLICA)),
     // A server without persistence starts empty.
     Advice::on(&LOADING)
         .needs(&PERSISTENCE, PERSISTENT)

@@ -212,7 +212,7 @@ impl Primary {
         let replied = match self.locator {
             // Most deployments are not clusters, and this state would enlarge the future of every request.
             PrimaryLocator::Slot(_) => Box::pin(self.follow_redirections(header, command)).await?,
-            _ => self.server.call(header.before(command)).await?,
+            _ => self.server.call(header.with_request(command)).await?,
         };
         let Reply::Error(error) = replied.reply else { return Ok(replied) };
         if error == RedisError::ReadOnly
@@ -229,9 +229,9 @@ impl Primary {
             PrimaryLocator::At(_) => {}
             _ if self.server.is_connected() => {}
             PrimaryLocator::Named(directory) | PrimaryLocator::Slot(directory) => {
-                self.server.turn_to(directory.discover_primary().await.ok_or(NoReply::NotSent)?);
+                self.server.set_server(directory.discover_primary().await.ok_or(NoReply::NotSent)?);
             }
-            PrimaryLocator::Endpoint { dns, .. } => self.server.turn_to(dns.get()),
+            PrimaryLocator::Endpoint { dns, .. } => self.server.set_server(dns.get()),
         }
         Ok(())
     }
@@ -246,12 +246,12 @@ impl Primary {
         for _ in 0..REDIRECTIONS_MAX {
             self.was_asked.set(is_asked);
             let node = if is_asked { &self.importer } else { &self.server };
-            let replied = node.call(header.before(command.clone())).await?;
+            let replied = node.call(header.with_request(command.clone())).await?;
             let Some(rejection) = Rejection::of(&replied.reply) else { return Ok(replied) };
             is_asked = matches!(rejection, Rejection::Ask(_));
             match rejection {
-                Rejection::Moved(owner) => self.server.turn_to(owner),
-                Rejection::Ask(importer) => self.importer.turn_to(importer),
+                Rejection::Moved(owner) => self.server.set_server(owner),
+                Rejection::Ask(importer) => self.importer.set_server(importer),
                 Rejection::TryAgain => return Err(NoReply::Error(TRYAGAIN)),
                 Rejection::Down => {
                     self.server.disconnect();

@@ -86,7 +86,7 @@ impl Records {
             let lock = lock_of(key)?;
             Some((lock, self.owner_of(lock, value)?, deadline_ms))
         });
-        self.tenures.has_only(self.server_id(), &held.collect::<Vec<_>>());
+        self.tenures.replace_grants(self.server_id(), &held.collect::<Vec<_>>());
     }
 
     /// Records what a command did to locks.
@@ -114,7 +114,7 @@ impl Records {
                         self.tenures.renew(tenure(hold, None), Some(*deadline_ms));
                     }
                 }
-                Change::Deleted { value, why, .. } => self.record_deleted(lock, value, *why, by),
+                Change::Deleted { value, cause, .. } => self.record_deleted(lock, value, *cause, by),
             }
         }
     }
@@ -149,12 +149,12 @@ impl Records {
     pub(super) fn record_expired(&self, changes: &[Change]) {
         for change in changes {
             match (lock_of(change.key()), change) {
-                (Some(lock), Change::Deleted { value, why, .. }) => {
-                    self.record_deleted(lock, value, *why, By::default());
+                (Some(lock), Change::Deleted { value, cause, .. }) => {
+                    self.record_deleted(lock, value, *cause, By::default());
                 }
                 _ if **change.key() == *LEDGER_KEY => self.note(Note::DeletedLedger),
                 // The only other keys are token counters.
-                (None, Change::Deleted { why: Deletion::Evicted, .. }) => self.note(Note::EvictedCounter),
+                (None, Change::Deleted { cause: Deletion::Evicted, .. }) => self.note(Note::EvictedCounter),
                 _ => {}
             }
         }

@@ -76,7 +76,7 @@ pub(crate) struct Redlock {
 }
 
 impl Lock for Redlock {
-    type Way = OwnConnection;
+    type Access = OwnConnection;
 
     fn for_lock(&self, lock: LockId) -> Self {
         Redlock { resource_name: lock_key(lock), ..self.clone() }
@@ -100,8 +100,8 @@ impl Lock for Redlock {
                 context.use_another_hold();
                 return Ok(None);
             }
-            let (decided_by, way) = (Decider::Client, OwnConnection);
-            return Ok(Some(Grant { token: None, sent_ns: votes.sent_ns, attempts: 1, decided_by, way }));
+            let (decided_by, access) = (Decider::Client, OwnConnection);
+            return Ok(Some(Grant { token: None, sent_ns: votes.sent_ns, attempts: 1, decided_by, access }));
         }
         // A library that stops at a quorum of votes against, errors included, may not wait for a quorum of responses.
         // For such a library, one response has to show that the service is up.
@@ -319,12 +319,12 @@ impl Votes {
                 Ok(reply) if is_success(&reply) => votes.yes += 1,
                 Err(error @ NoReply::Error(_)) => {
                     votes.errors += 1;
-                    if votes.no_reply.is_certain() {
+                    if votes.no_reply.is_definite() {
                         votes.no_reply = error;
                     }
                 }
                 Ok(_) => votes.no += 1,
-                Err(no_reply) if votes.no_reply.is_certain() => votes.no_reply = no_reply,
+                Err(no_reply) if votes.no_reply.is_definite() => votes.no_reply = no_reply,
                 Err(_) => {}
             }
         }

@@ -23,25 +23,25 @@ impl Keyspace {
             self.store(key, format!("{value}*{count}").into(), now_ms.checked_add(px), changes);
         };
         match (step, count) {
-            (Reentrance::Enter, Some(count)) => {
+            (Reentrance::Acquire, Some(count)) => {
                 count_to(count + 1);
                 Reply::Nil
             }
-            (Reentrance::Enter, None) => {
+            (Reentrance::Acquire, None) => {
                 let deadline_ms = self.peek(key).and_then(|(_, deadline_ms)| deadline_ms);
                 Reply::Integer(deadline_ms.map_or(-1, |deadline_ms| deadline_ms - now_ms))
             }
-            (Reentrance::Stay, Some(1..)) => self.pexpire(now_ms, key, px, changes),
-            (Reentrance::Stay, _) => Reply::Integer(0),
-            (Reentrance::Leave, Some(1)) => {
+            (Reentrance::Renew, Some(1..)) => self.pexpire(now_ms, key, px, changes),
+            (Reentrance::Renew, _) => Reply::Integer(0),
+            (Reentrance::Release, Some(1)) => {
                 self.delete(key, Deletion::Compared, changes);
                 Reply::Integer(1)
             }
-            (Reentrance::Leave, Some(count @ 2..)) => {
+            (Reentrance::Release, Some(count @ 2..)) => {
                 count_to(count - 1);
                 Reply::Integer(0)
             }
-            (Reentrance::Leave, _) => Reply::Nil,
+            (Reentrance::Release, _) => Reply::Nil,
         }
     }
 }
@@ -54,7 +54,7 @@ fn count_of(found: &str, value: &str) -> Option<i64> {
 mod tests {
     use super::super::{Command, Script};
     use super::*;
-    use crate::systems::redis::reentrance::Reentrance::{Enter, Leave, Stay};
+    use crate::systems::redis::reentrance::Reentrance::{Acquire, Release, Renew};
 
     fn responses(steps: &[(i64, Reentrance, &str)]) -> Vec<Reply> {
         let mut keys = Keyspace::default();
@@ -67,26 +67,31 @@ mod tests {
 
     #[test]
     fn two_acquires_need_two_releases() {
-        let replies =
-            responses(&[(0, Enter, "a"), (1, Enter, "a"), (2, Leave, "a"), (3, Leave, "a"), (4, Leave, "a")]);
+        let replies = responses(&[
+            (0, Acquire, "a"),
+            (1, Acquire, "a"),
+            (2, Release, "a"),
+            (3, Release, "a"),
+            (4, Release, "a"),
+        ]);
         assert_eq!(replies, [Reply::Nil, Reply::Nil, Reply::Integer(0), Reply::Integer(1), Reply::Nil]);
     }
 
     #[test]
     fn non_owner_cannot_acquire_renew_or_release() {
         let replies = responses(&[
-            (0, Enter, "a"),
-            (10, Enter, "b"),
-            (11, Stay, "b"),
-            (12, Leave, "b"),
-            (13, Stay, "a"),
+            (0, Acquire, "a"),
+            (10, Acquire, "b"),
+            (11, Renew, "b"),
+            (12, Release, "b"),
+            (13, Renew, "a"),
         ]);
         assert_eq!(
             replies,
             [Reply::Nil, Reply::Integer(90), Reply::Integer(0), Reply::Nil, Reply::Integer(1)]
         );
         assert_eq!(
-            responses(&[(0, Enter, "a"), (101, Stay, "a"), (102, Enter, "b")])[1..],
+            responses(&[(0, Acquire, "a"), (101, Renew, "a"), (102, Acquire, "b")])[1..],
             [Reply::Integer(0), Reply::Nil]
         );
     }

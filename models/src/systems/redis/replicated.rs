@@ -17,7 +17,7 @@ use super::primary::{Directory, PrimaryLocator};
 use super::replication::{self, Member, REPLICA, Standing};
 use super::sentinel::{self, Deployment};
 use super::server::Server;
-use crate::base::aims::{EVERYBODY, FaultTargets, NodeCount, NodeInfo, PRIMARY, Role, SERVERS};
+use crate::base::fault_targets::{ALL_NODES, FaultTargets, NodeCount, NodeInfo, PRIMARY, Role, SERVERS};
 use crate::base::setting::{Setting, settings};
 use crate::client::lock::{Family, LockInfo, Service};
 use crate::harness::config::RunConfig;
@@ -53,7 +53,7 @@ const FAILOVER_TIMEOUT: Setting = Setting::duration(
 
 const FAMILY: Family = Family {
     name: "redis-sentinel",
-    aims: &FAULT_TARGETS,
+    fault_targets: &FAULT_TARGETS,
     settings: settings![
         &[DOWN_AFTER, FAILOVER_TIMEOUT],
         super::replication::SETTINGS,
@@ -85,14 +85,14 @@ const FAULT_TARGETS: FaultTargets = FaultTargets {
     nodes: &[
         NodeInfo {
             name: "redis",
-            count: NodeCount::These(SERVER_COUNT),
-            meaning: "a lock server; redis-1 is the initial primary",
+            count: NodeCount::Fixed(SERVER_COUNT),
+            description: "a lock server; redis-1 is the initial primary",
             has_disk: true,
         },
         NodeInfo {
             name: "sentinel",
-            count: NodeCount::These(SENTINEL_COUNT),
-            meaning: "a Sentinel, which monitors the servers and performs failover",
+            count: NodeCount::Fixed(SENTINEL_COUNT),
+            description: "a Sentinel, which monitors the servers and performs failover",
             has_disk: true,
         },
     ],
@@ -102,7 +102,7 @@ const FAULT_TARGETS: FaultTargets = FaultTargets {
     events: &[],
 };
 const SENTINEL: Role =
-    Role { name: "sentinel", plural: "sentinels", meaning: "a process that monitors the lock servers" };
+    Role { name: "sentinel", plural: "sentinels", description: "a process that monitors the lock servers" };
 
 /// Redis servers and their Sentinels, with the documented client.
 #[derive(Debug)]
@@ -207,7 +207,7 @@ fn add_sentinels(world: &mut World, servers: &[NodeId], config: &RunConfig) -> V
     let add = |name: &String| {
         let (of_process, all) = (servers.to_vec(), names.clone());
         let sentinel = world.add_node(name, move |node| {
-            node.enter_role(EVERYBODY.name);
+            node.enter_role(ALL_NODES.name);
             node.enter_role(SENTINEL.name);
             let sentinels = all.iter().map(|name| node.lookup(name)).collect();
             sentinel::serve(node, node_config, Deployment { servers: of_process.clone(), sentinels })

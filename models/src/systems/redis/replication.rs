@@ -21,7 +21,7 @@ use fencepost_sim::{Inbox, Incoming, Node, NodeId, World};
 
 use super::sentinel::{ADMINISTRATION, Info, Request, Response};
 use super::server::{Replication, Server};
-use crate::base::aims::{PRIMARY, Role};
+use crate::base::fault_targets::{PRIMARY, Role};
 use crate::base::setting::{Setting, Settings};
 use crate::harness::advice::{Advice, Hazard};
 use crate::recording::authority::Authority;
@@ -30,7 +30,7 @@ use following::Following;
 use lineage::Lineage;
 
 pub(crate) const REPLICA: Role =
-    Role { name: "replica", plural: "replicas", meaning: "a lock server that replicates the primary" };
+    Role { name: "replica", plural: "replicas", description: "a lock server that replicates the primary" };
 /// The service name that replicas connect to. Real Redis uses the client port.
 const REPLICATION: &str = "replication";
 /// The file that persists the server's role.

@@ -33,8 +33,8 @@ use super::memory::Memory;
 use super::names::lock_key;
 use super::persistence::{LOADING, Persistence};
 use super::records::Records;
-use super::{AIMS, SERVICE};
-use crate::base::aims::PRIMARY;
+use super::{FAULT_TARGETS, SERVICE};
+use crate::base::fault_targets::PRIMARY;
 use crate::base::rpc::Traced;
 use crate::base::setting::Settings;
 use crate::harness::config::RunConfig;
@@ -134,7 +134,7 @@ impl Server {
         settings: &Settings,
         (persistence, keys, memory): (Persistence, Keyspace, Memory),
     ) -> Rc<Self> {
-        AIMS.join(node);
+        FAULT_TARGETS.join(node);
         let persistence = Rc::new(persistence);
         let is_loading = Cell::new(!keys.is_empty());
         let keys = Rc::new(RefCell::new(keys));

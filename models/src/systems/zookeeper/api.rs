@@ -83,8 +83,7 @@ pub(crate) enum Response {
     /// The children of a directory, in sequence order.
     Children(Vec<Znode>),
     /// The watch fired.
-    #[doc(alias = "WatchFired")]
-    Happened,
+    WatchFired,
     /// The watch has not fired yet.
     Progress,
     /// `ConnectionLoss`. The outcome is indeterminate.

@@ -89,7 +89,7 @@ impl ZooKeeperLock {
                 };
                 self.session.heartbeats().hold();
                 let token = self.has_tokens.then(|| node.fencing_token());
-                Ok(Some(Grant { token, sent_ns, attempts: checks, decided_by, way: OwnConnection }))
+                Ok(Some(Grant { token, sent_ns, attempts: checks, decided_by, access: OwnConnection }))
             }
             Ok(None) => Ok(None),
             Err(NotLocked::SessionExpired) => {
@@ -103,7 +103,7 @@ impl ZooKeeperLock {
 }
 
 impl Lock for ZooKeeperLock {
-    type Way = OwnConnection;
+    type Access = OwnConnection;
 
     fn for_lock(&self, lock: LockId) -> Self {
         ZooKeeperLock {

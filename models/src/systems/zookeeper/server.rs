@@ -63,11 +63,11 @@ impl Server {
     pub(super) fn new(node: &Node, member: &Rc<Member<Tree>>, registry: &Rc<Registry>) -> Rc<Self> {
         // `ExpiryQueue`: sessions expire in batches, at the first tick after their timeout.
         let terms = LessorConfig {
-            look_every: TICK / 20,
+            check_interval: TICK / 20,
             extend: Duration::ZERO,
             round_up_to: TICK,
-            is_careful: false,
-            passes_on: false,
+            confirms_leadership: false,
+            forwards_revocations: false,
         };
         Rc::new(Server {
             node: node.clone(),
@@ -142,7 +142,7 @@ impl RequestHandler for Server {
 impl Server {
     /// Returns the leader and its term, or `None` during an election.
     fn leadership(&self) -> Option<(NodeId, u64)> {
-        let standing = self.member.standing();
+        let standing = self.member.leader_status();
         Some((standing.leader?, standing.term))
     }
 
@@ -165,7 +165,7 @@ impl Server {
     async fn reconnect(&self, header: &Traced<()>, id: SessionId, connection: u32) -> Response {
         let response = match self.revalidate(header, id).await {
             Response::ConnectionLoss => {
-                let request = header.before(Packet {
+                let request = header.with_request(Packet {
                     connection,
                     xid: 0,
                     last_seen: 0,
@@ -203,7 +203,7 @@ impl Server {
     /// Records activity on a session. Returns `false` if the session is not in the local state.
     fn touch(&self, header: &Traced<()>, session: SessionId) -> bool {
         let Some(timeout) = self.member.state().ttl(session) else { return false };
-        if self.lessor.decides() {
+        if self.lessor.is_primary() {
             self.lessor.touch(session);
         } else {
             self.touched.borrow_mut().insert(session);
@@ -218,7 +218,7 @@ impl Server {
         let mut link: Option<Connection<Touched, Touched>> = None;
         let lull = Lull::of(&self.node);
         loop {
-            let leader = self.member.standing().leader.filter(|leader| *leader != self.node.id());
+            let leader = self.member.leader_status().leader.filter(|leader| *leader != self.node.id());
             if let Some(leader) = leader.filter(|_| link.as_ref().is_none_or(Connection::has_ended)) {
                 link = match select(pin!(self.node.connect_idly(leader, PORT)), pin!(self.node.idle(TICK)))
                     .await
@@ -249,7 +249,7 @@ impl Server {
         loop {
             self.node.idle(CONTAINER_CHECK).await;
             let empty = self.member.state().empty_directories();
-            for directory in empty.into_iter().filter(|_| self.lessor.decides()) {
+            for directory in empty.into_iter().filter(|_| self.lessor.is_primary()) {
                 let deleted = self.member.propose(Command::DeleteContainer { directory });
                 let _ = self.node.timeout(SYNC_LIMIT, deleted).await;
             }
@@ -283,6 +283,6 @@ impl Server {
         self.node
             .timeout(PROGRESS, self.member.until(has_happened))
             .await
-            .map_or(Response::Progress, |()| Response::Happened)
+            .map_or(Response::Progress, |()| Response::WatchFired)
     }
 }

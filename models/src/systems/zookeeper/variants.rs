@@ -38,7 +38,7 @@ const LATCH_OLD_SESSION: &str = "zookeeper-latch-old-session";
 pub const LOCKS: &[LockInfo] = &[
     lock("zookeeper", "Curator's InterProcessMutex; the holder stops when the connection is SUSPENDED"),
     LockInfo {
-        slip: Some(ClientMisuse::OnlyListens),
+        misuse: Some(ClientMisuse::OnlyListens),
         ..lock(
             "zookeeper-ignores-suspended",
             "Curator lock whose holder ignores SUSPENDED and works until the session is LOST",
@@ -60,7 +60,7 @@ pub const LOCKS: &[LockInfo] = &[
 
 /// Builds a latch. It follows the connection state, and has neither a deadline nor a token.
 const fn latch(name: &'static str, summary: &'static str) -> LockInfo {
-    LockInfo { tokens: false, slip: Some(ClientMisuse::OnlyListens), ..lock(name, summary) }
+    LockInfo { tokens: false, misuse: Some(ClientMisuse::OnlyListens), ..lock(name, summary) }
 }
 
 /// Builds a variant. The check is a timer, because Curator's listener interrupts the work on SUSPENDED or

@@ -71,10 +71,10 @@ impl Stage {
         self.fault_of("redis", what, from_ms, to_ms)
     }
 
-    pub fn fault_of(mut self, node: &str, what: FaultKind, from_ms: i64, to_ms: i64) -> Self {
-        let (target, when) = (Target::Node(node.to_owned()), Trigger::Time { ns: from_ms * 1_000_000 });
-        let lasts_ns = (to_ms > from_ms).then_some((to_ms - from_ms) * 1_000_000);
-        self.faults.push(Fault { what, target, when, lasts_ns });
+    pub fn fault_of(mut self, node: &str, kind: FaultKind, from_ms: i64, to_ms: i64) -> Self {
+        let (target, trigger) = (Target::Node(node.to_owned()), Trigger::Time { ns: from_ms * 1_000_000 });
+        let duration_ns = (to_ms > from_ms).then_some((to_ms - from_ms) * 1_000_000);
+        self.faults.push(Fault { kind, target, trigger, duration_ns });
         self
     }
 

@@ -8,12 +8,12 @@ pub const SECOND: i64 = 1_000_000_000;
 pub const GC_PAUSE: FaultKind = FaultKind::Pause { cause: PauseCause::Gc };
 pub const SIGSTOP: FaultKind = FaultKind::Pause { cause: PauseCause::Sigstop };
 
-pub fn permanent(what: FaultKind, target: Target, when: Trigger) -> Fault {
-    Fault { what, target, when, lasts_ns: None }
+pub fn permanent(kind: FaultKind, target: Target, trigger: Trigger) -> Fault {
+    Fault { kind, target, trigger, duration_ns: None }
 }
 
-pub fn temporary(what: FaultKind, target: Target, when: Trigger, lasts_ns: i64) -> Fault {
-    Fault { what, target, when, lasts_ns: Some(lasts_ns) }
+pub fn temporary(kind: FaultKind, target: Target, trigger: Trigger, lasts_ns: i64) -> Fault {
+    Fault { kind, target, trigger, duration_ns: Some(lasts_ns) }
 }
 
 /// Pauses the client with this role when it first passes the point.

@@ -55,7 +55,7 @@ pub fn analysed(config: &RunConfig) -> (RunOutput, Analysis) {
 /// Like [`analysed`], but requires every fault to fire, so that a test cannot pass because nothing happened.
 pub fn judged(config: &RunConfig) -> (RunOutput, Analysis) {
     let (output, analysis) = analysed(config);
-    assert!(output.struck.iter().all(|fired| *fired), "every fault of a test fires");
+    assert!(output.faults_fired.iter().all(|fired| *fired), "every fault of a test fires");
     (output, analysis)
 }
 

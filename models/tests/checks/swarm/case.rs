@@ -53,7 +53,7 @@ impl Case {
             (self.clients + 1, self.restart, self.retry_writes);
         (config.lease, config.limit) = (Duration::from_secs(self.lease_s), Duration::from_secs(600));
         config.fsync = Duration::ZERO..=Duration::from_millis(self.fsync_ms);
-        config.turn = Some(Reseed { at: LAST_FAULT, luck: 1 });
+        config.reseed = Some(Reseed { at: LAST_FAULT, seed: 1 });
         for setting in lock.family.settings.iter().chain([&DATA]) {
             let shortened = (setting.default.1 > LONGEST_TIMEOUT_NS).then_some(LONGEST_TIMEOUT_NS);
             if let Some(value) = self.settings.get(setting.name).copied().or(shortened) {
@@ -65,9 +65,14 @@ impl Case {
             config.timeout = Duration::from_secs(5);
             config.lease += Duration::from_secs(2);
         }
-        let (target, lasts_ns) = (Target::Node(self.latecomer()), Some(RECOVERED.as_nanos() as i64));
+        let (target, duration_ns) = (Target::Node(self.latecomer()), Some(RECOVERED.as_nanos() as i64));
         config.faults.clone_from(&self.faults);
-        config.faults.push(Fault { what: FaultKind::Kill, target, when: Trigger::Time { ns: 1 }, lasts_ns });
+        config.faults.push(Fault {
+            kind: FaultKind::Kill,
+            target,
+            trigger: Trigger::Time { ns: 1 },
+            duration_ns,
+        });
         config
     }
 

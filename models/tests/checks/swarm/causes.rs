@@ -336,7 +336,7 @@ impl<'a> Causes<'a> {
 
     /// Returns `true` if the ledger can lose a change that it has acknowledged.
     pub fn can_lose_data(&self) -> bool {
-        if self.config.data() == DataPlacement::Elsewhere {
+        if self.config.data() == DataPlacement::Separate {
             return self.has(Resource, &[DiskLoss]) && self.has(Resource, &[Crash]);
         }
         let is_replicated = choice(self.config, "patroni_synchronous_mode").is_some_and(|mode| mode != "off")

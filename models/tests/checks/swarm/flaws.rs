@@ -135,7 +135,7 @@ pub fn flaws_of(scope: OwnerScope) -> &'static [Flaw] {
 
 /// Returns `true` if the lock checks its deadline and declares no flaw.
 pub fn is_correct(lock: &LockInfo) -> bool {
-    lock.slip.is_none() && lock.check != CheckDepth::None && flaws(lock).is_empty()
+    lock.misuse.is_none() && lock.check != CheckDepth::None && flaws(lock).is_empty()
 }
 
 impl Flaw {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use fencepost_models::base::aims::FaultTargets;
+use fencepost_models::base::fault_targets::FaultTargets;
 use fencepost_models::base::setting::{Setting, SettingKind};
 use fencepost_models::catalogue::{self, FENCES, Library, RESTARTS, RETRIES};
 use fencepost_models::client::lock::Family;
@@ -28,7 +28,7 @@ struct Scene {
 impl Scene {
     fn of(config: &RunConfig) -> Self {
         let nodes = run(&RunConfig { limit: Duration::from_nanos(1), ..config.clone() }).header.nodes;
-        Scene { nodes, groups: IN_EVERY_RUN.into_iter().chain([config.lock.family.aims]).collect() }
+        Scene { nodes, groups: IN_EVERY_RUN.into_iter().chain([config.lock.family.fault_targets]).collect() }
     }
 }
 
@@ -58,7 +58,7 @@ impl Generator {
             workload: workload.name.to_owned(),
             fence: self
                 .pick(fences.filter(|fence| {
-                    workload.can_have(*fence) && (lock.tokens || !fence.promise().has_bar())
+                    workload.supports(*fence) && (lock.tokens || !fence.promise().has_bar())
                 })),
             restart: self.pick(RESTARTS).1,
             retry_writes: self.pick(RETRIES).1,
@@ -100,8 +100,8 @@ impl Generator {
     }
 
     fn fault(&mut self, scene: &Scene) -> Fault {
-        let (what, mut target) = (self.kind(scene), self.target(scene));
-        let when = match self.pick(0..3) {
+        let (kind, mut target) = (self.kind(scene), self.target(scene));
+        let trigger = match self.pick(0..3) {
             0 => Trigger::Time { ns: self.ms(1, 30_000) },
             1 => {
                 let name = self.pick(scene.groups.iter().flat_map(|group| group.events)).0.to_owned();
@@ -110,14 +110,14 @@ impl Generator {
             }
             _ => {
                 let point = self.pick(scene.groups.iter().flat_map(|group| group.points));
-                target = Target::Role(point.by.to_owned());
+                target = Target::Role(point.role.to_owned());
                 Trigger::Point { name: point.name.to_owned(), passing: self.pick(1..6) }
             }
         };
         // A permanent fault names its node, so that the test can tell whether the run needs that node.
-        let repeats = matches!(what, FaultKind::Flap { .. });
+        let repeats = matches!(kind, FaultKind::Flap { .. });
         let is_permanent = matches!(target, Target::Node(_)) && !repeats && self.pick(0..3) == 0;
-        Fault { what, target, when, lasts_ns: (!is_permanent).then(|| self.ms(1, 40_000)) }
+        Fault { kind, target, trigger, duration_ns: (!is_permanent).then(|| self.ms(1, 40_000)) }
     }
 
     fn target(&mut self, scene: &Scene) -> Target {

@@ -48,7 +48,7 @@ fn can_recover(case: &Case, config: &RunConfig) -> bool {
     let syncs = matches!(persistence, Some("always" | "everysec"));
     // Redis rejects writes until a background fsync succeeds, and starts none without a write.
     let stays_read_only = persistence == Some("everysec")
-        && case.faults.iter().any(|fault| fault.what == FaultKind::FailingFsync);
+        && case.faults.iter().any(|fault| fault.kind == FaultKind::FailingFsync);
     !flaws(config.lock).contains(&Flaw::Blocks)
         && !fills_memory
         && !lacks_replicas
@@ -96,7 +96,7 @@ pub fn check(case: &Case) -> PropertyResult {
 /// Safety.
 impl Run<'_> {
     fn is_consistent(&self) -> PropertyResult {
-        if self.config.data() == DataPlacement::Elsewhere && !self.causes.can_lose_data() {
+        if self.config.data() == DataPlacement::Separate && !self.causes.can_lose_data() {
             Witness::default().follow(&self.output);
         }
         let verdicts = linearizability::check(&self.output.header, &self.output.entries);
@@ -312,11 +312,11 @@ impl Run<'_> {
     /// Returns the nodes with a permanent fault that can stop work, each with whether it is entirely silent.
     fn impaired(&self) -> BTreeMap<&str, bool> {
         let mut impaired = BTreeMap::new();
-        for (fault, has_fired) in self.case.faults.iter().zip(&self.output.struck) {
-            let (Target::Node(node), None, true) = (&fault.target, fault.lasts_ns, has_fired) else {
+        for (fault, has_fired) in self.case.faults.iter().zip(&self.output.faults_fired) {
+            let (Target::Node(node), None, true) = (&fault.target, fault.duration_ns, has_fired) else {
                 continue;
             };
-            let is_silent = match fault.what {
+            let is_silent = match fault.kind {
                 FaultKind::ClockStep { .. }
                 | FaultKind::ClockRate { .. }
                 | FaultKind::DuplicatePackets { .. }
@@ -355,14 +355,16 @@ impl Run<'_> {
             // A slow client can keep its session alive and yet never complete a release.
             "client-" if !impaired[node] => true,
             // A row lock has no lease, so its holder can block the others indefinitely.
-            "client-" => self.config.lock.family.aims.points.iter().any(|point| point.name == "row-locked"),
+            "client-" => {
+                self.config.lock.family.fault_targets.points.iter().any(|point| point.name == "row-locked")
+            }
             "downstream" => self.config.workload.calls_downstream,
-            "ledger" => self.config.data() == DataPlacement::Elsewhere,
+            "ledger" => self.config.data() == DataPlacement::Separate,
             // No other server of Redlock has the data.
             "redis-"
                 if node == "redis-1"
                     && self.config.lock.family.name == "redlock"
-                    && self.config.data() != DataPlacement::Elsewhere =>
+                    && self.config.data() != DataPlacement::Separate =>
             {
                 true
             }

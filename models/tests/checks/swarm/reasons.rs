@@ -75,7 +75,7 @@ fn a_shard_without_a_replica_blocks_the_lock_only_if_redis_requires_one() {
 fn a_waiter_takes_over_early_only_if_its_clock_is_fast() {
     let mut case = stored("a-fast-waiter-takes-over-early");
     assert_eq!(analysis(&case).contract.tenure, Line::Broken);
-    case.faults.retain(|fault| !matches!(fault.what, FaultKind::ClockRate { .. }));
+    case.faults.retain(|fault| !matches!(fault.kind, FaultKind::ClockRate { .. }));
     assert_eq!(analysis(&case).contract.tenure, Line::Kept);
 }
 
@@ -132,7 +132,7 @@ fn a_standby_that_was_not_running_is_promoted_onto_a_new_timeline() {
 fn a_dead_primary_stops_a_cluster_only_if_its_replica_restarts() {
     let mut case = stored("a-restarted-replica-never-replaces-its-primary");
     assert!(quitters(&case).contains(&case.clients));
-    case.faults.retain(|fault| fault.what != FaultKind::PowerOff);
+    case.faults.retain(|fault| fault.kind != FaultKind::PowerOff);
     assert!(!quitters(&case).contains(&case.clients));
 }
 
@@ -159,7 +159,7 @@ fn a_stale_read_from_a_deposed_primary_loses_debits_only_without_a_proved_fence(
 fn a_renewal_succeeds_during_the_end_of_its_session_only_if_that_commits_slowly() {
     let mut case = stored("a-renewal-succeeds-while-its-session-ends");
     assert_eq!(analysis(&case).contract.tenure, Line::Broken);
-    case.faults.retain(|fault| !matches!(fault.what, FaultKind::SlowDisk { .. }));
+    case.faults.retain(|fault| !matches!(fault.kind, FaultKind::SlowDisk { .. }));
     assert_eq!(analysis(&case).contract.tenure, Line::Kept);
 }
 

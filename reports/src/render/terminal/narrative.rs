@@ -51,7 +51,7 @@ fn line(step: &Step, columns: Columns, paint: Paint) -> String {
     let at = instant(step.time_ns);
     let mut text_lines =
         wrapped(&step.text, width, "", if step.emphasis == Emphasis::Summary { "  " } else { "" });
-    let mark = if step.emphasis == Emphasis::Harm { "!! " } else { "=> " };
+    let mark = if step.emphasis == Emphasis::Anomaly { "!! " } else { "=> " };
     let note_lines =
         |width| step.note.as_ref().map(|note| wrapped(note, width, mark, "   ")).unwrap_or_default();
     let at_right = note_width.map(note_lines).unwrap_or_default();
@@ -84,17 +84,17 @@ fn line(step: &Step, columns: Columns, paint: Paint) -> String {
 
 fn in_style(text: &str, emphasis: Emphasis, paint: Paint) -> String {
     match emphasis {
-        Emphasis::Plain | Emphasis::Turn => text.to_owned(),
+        Emphasis::Plain | Emphasis::TurningPoint => text.to_owned(),
         Emphasis::Summary => paint.faint(text),
         Emphasis::Fault => paint.doubt(text),
-        Emphasis::Harm => paint.harm(text),
-        Emphasis::Averted => paint.good(text),
+        Emphasis::Anomaly => paint.harm(text),
+        Emphasis::Prevented => paint.good(text),
     }
 }
 
 fn note_in_style(text: &str, emphasis: Emphasis, paint: Paint) -> String {
     match emphasis {
-        Emphasis::Turn => paint.strong(text),
+        Emphasis::TurningPoint => paint.strong(text),
         other => in_style(text, other, paint),
     }
 }

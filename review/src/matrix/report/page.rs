@@ -67,7 +67,7 @@ fn appendix(matrix: &Matrix, duplicates_max: u64) -> Block {
 impl<'a> Tile<'a> {
     /// `search` is `None` if the fault class does not apply to the lock, or the matrix was interrupted before it.
     fn new(search: Option<&'a Search>, matrix: &Matrix, program: &Program) -> Self {
-        let unsearched = if matrix.interrupted { Cell::Unknown } else { Cell::NotThere };
+        let unsearched = if matrix.interrupted { Cell::Unknown } else { Cell::NotApplicable };
         let cell = search.map_or(unsearched, |search| search.cell);
         let is_severe = cell.fence() == Some(FenceMode::Cas);
         // The untimed model allows a loss, but no run has reproduced it.
@@ -77,7 +77,7 @@ impl<'a> Tile<'a> {
         // In the legend, the star means that the service broke a guarantee.
         let starred = format!("{needs}*");
         let (signal, text) = match cell {
-            Cell::NotThere => (None, "n/a"),
+            Cell::NotApplicable => (None, "n/a"),
             Cell::Held => (Some(Signal::Pass), "proved safe"),
             Cell::Fenced(_) => (Some(Signal::Warn), needs.as_str()),
             Cell::Saved(_) => (Some(Signal::Warn), starred.as_str()),

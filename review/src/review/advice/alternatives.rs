@@ -69,7 +69,7 @@ impl Evidence<'_> {
     fn no_lock(&self) -> Option<Vec<Change>> {
         let design = self.design;
         // Without a lock, every client would repeat the external call of every job.
-        let can_retry = design.row.workload.harm == Harm::LostDebits
+        let can_retry = design.row.workload.anomaly == Harm::LostDebits
             && design.available_fences().contains(&FenceMode::Cas);
         // The tests without a lock have no server to fail, so they would hide what the lock's servers do to
         // the data.

@@ -230,7 +230,7 @@ fn harmful_pause(assessment: &Assessment) -> String {
         Some(takeover) if takeover.ns < assessment.lease_ns / 2 => {
             format!(" for more than {}, as in a long garbage collection", table::outage(Some(takeover)))
         }
-        _ if assessment.design.row().workload.pace == Pace::AtEachTick => {
+        _ if assessment.design.row().workload.pace == Pace::Scheduled => {
             " beyond its lease and the job's next run, as in a long garbage collection".to_owned()
         }
         _ => " for longer than its lease, as in a long garbage collection".to_owned(),
@@ -278,7 +278,7 @@ fn fence_gap(assessment: &Assessment) -> Option<&'static str> {
 fn late_tick(assessment: &Assessment) -> &'static str {
     let is_repeat =
         |test: &FaultTest| matches!(test.blame, Some(Blame::ClientBug { bug: ClientBug::DidNotRead, .. }));
-    match assessment.design.row().workload.pace == Pace::AtEachTick && assessment.faults.iter().any(is_repeat)
+    match assessment.design.row().workload.pace == Pace::Scheduled && assessment.faults.iter().any(is_repeat)
     {
         true => " One holder is enough: a client that comes late finds the lock free, and repeats the job.",
         false => "",

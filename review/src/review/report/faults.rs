@@ -24,7 +24,7 @@ pub(super) fn condition(example: &Counterexample) -> String {
 /// Returns a fault as a clause that can follow "if".
 fn event(fault: &Template) -> String {
     use Action as A;
-    let predicate = match fault.what.to_action() {
+    let predicate = match fault.kind.to_action() {
         A::HoldMessage { .. } => return "the network delays a message".to_owned(),
         A::Cut { .. } | A::Isolate | A::Flap { .. } | A::Partition { .. } => {
             return "the network is partitioned".to_owned();

@@ -155,7 +155,7 @@ impl FaultTest {
     /// that returns after it has been replaced does not count as a restart.
     pub(crate) fn fate(&self) -> Option<Fate> {
         let is_permanent =
-            matches!(self.scenario.faults_of(self.result.row.lock), [fault] if fault.lasts_ns.is_none());
+            matches!(self.scenario.faults_of(self.result.row.lock), [fault] if fault.duration_ns.is_none());
         let dies_in_failover = self.test == Test::Failover && is_permanent;
         self.loss().map(|loss| loss.fate).or(dies_in_failover.then_some(Fate::Dies))
     }

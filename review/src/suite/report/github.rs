@@ -10,7 +10,7 @@ use fencepost_reports::render::markdown;
 
 use crate::review::report::answer;
 use crate::suite::report::{problems, totals};
-use crate::suite::{DesignOutcome, Report, Status, Whole};
+use crate::suite::{DesignOutcome, Status, Whole};
 
 /// GitHub rejects summaries over 1 MiB. This leaves room for other writers.
 const SUMMARY_MAX: usize = 900 * 1024;

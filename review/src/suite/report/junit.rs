@@ -13,7 +13,7 @@ use fencepost_scenarios::verdict::judge::Failure;
 use quick_junit::SerializeError;
 
 use crate::review::report::junit;
-use crate::suite::{Outcome, Report, Trouble, Verdict, Whole};
+use crate::suite::{Outcome, Trouble, Verdict, Whole};
 
 /// Renders the report. Characters that XML forbids are removed.
 ///
@@ -27,7 +27,7 @@ pub fn junit(Whole { report, designs, .. }: Whole<'_>) -> Result<String, Seriali
 
 fn test_suite(outcome: &Outcome, program: &Program) -> TestSuite {
     const RUNS: &str = "can be read and run";
-    let mut suite = TestSuite { elapsed: Some(outcome.took), ..TestSuite::new(outcome.name()) };
+    let mut suite = TestSuite { elapsed: Some(outcome.elapsed), ..TestSuite::new(outcome.name()) };
     suite.properties.push(("file", outcome.file.clone()));
     match &outcome.verdict {
         Err(trouble @ Trouble::Interrupted) => {
@@ -40,7 +40,7 @@ fn test_suite(outcome: &Outcome, program: &Program) -> TestSuite {
             }
             if !verdict.deterministic {
                 // Nondeterminism is the internal error that no single run shows.
-                let fault = verdict.own_faults().into_iter().find(|fault| fault.example.is_none());
+                let fault = verdict.internal_errors().into_iter().find(|fault| fault.example.is_none());
                 let message = fault.map(|fault| fault.message).unwrap_or_default();
                 suite.add("gives the same on a second run", TestStatus::error("fault of ours", &message));
             }
@@ -53,7 +53,7 @@ fn test_suite(outcome: &Outcome, program: &Program) -> TestSuite {
 
 /// Returns the status of a row. It passes only if it was judged and met an expectation, and is otherwise skipped.
 fn status(verdict: &Verdict, row: &RowResult, program: &Program) -> TestStatus {
-    for fault in verdict.own_faults() {
+    for fault in verdict.internal_errors() {
         if let Some((faulty_row, example)) = fault.example
             && faulty_row == row.row
         {

@@ -263,7 +263,7 @@ impl CauseText<'_> {
         // No lock keeps clients from running a job one after the other, so something else has done that in these runs.
         let premise = match run.row.workload.pace {
             _ if !incident.may_follow_wait(design) => "",
-            Pace::AtEachTick => {
+            Pace::Scheduled => {
                 ", provided that a client skips the job if the lock is taken, instead of waiting"
             }
             _ => ", provided that each holder first checks whether the job is already done",

@@ -63,7 +63,7 @@ pub(super) fn bug(case: &Case<'_>, finding: &Finding, culprit: WorkerId, bug: Cl
         | ClientBug::IgnoredCheck
         | ClientBug::WrongCheck
         | ClientBug::Overstayed => missed_deadline(case, finding, worker, bug),
-        ClientBug::DidNotRead if case.workload.pace == Pace::AtEachTick => {
+        ClientBug::DidNotRead if case.workload.pace == Pace::Scheduled => {
             unaligned_schedule(case, finding).unwrap_or_else(|| repeated_tick(case, finding))
         }
         ClientBug::RetriedWithoutIdempotence => {

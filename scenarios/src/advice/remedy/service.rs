@@ -67,7 +67,7 @@ pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -
 pub(super) fn resource(case: &Case<'_>, finding: &Finding, fault: ResourceFault) -> Diagnosis {
     // A setting has put the data on the lock's servers, so another can move it away.
     let is_shared = case.run.is_some_and(|run| run.config.is_data_moved());
-    let is_in_service = is_shared || case.model().is_some_and(|lock| lock.data != DataPlacement::Elsewhere);
+    let is_in_service = is_shared || case.model().is_some_and(|lock| lock.data != DataPlacement::Separate);
     let blamed = Cause::Blamed(finding.blame);
     let storage = || Diagnosis::new(broken_storage(case, finding, is_in_service).unwrap_or(blamed));
     match fault {

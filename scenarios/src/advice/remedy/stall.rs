@@ -176,7 +176,7 @@ fn is_fenced_out(case: &Case<'_>) -> bool {
 /// Returns `true` if the run fails liveness because the clocks of clients were stepped back.
 fn is_clock_behind(case: &Case<'_>) -> bool {
     let is_behind =
-        |fault: &Fault| is_client(&fault.target) && matches!(fault.what, FaultKind::ClockStep { by_ns: ..0 });
+        |fault: &Fault| is_client(&fault.target) && matches!(fault.kind, FaultKind::ClockStep { by_ns: ..0 });
     case.fails_liveness()
         && case.attribution.is_some_and(|attribution| attribution.causes.iter().flatten().any(is_behind))
 }

@@ -2,7 +2,7 @@
 //!
 //! Such a fault could have no effect, so its runs would pass without having tested anything.
 
-use fencepost_models::base::aims::{CLIENTS, EVERYBODY, FaultTargets, NodeCount, NodeInfo, Point};
+use fencepost_models::base::fault_targets::{ALL_NODES, CLIENTS, FaultTargets, NodeCount, NodeInfo, Point};
 use fencepost_models::catalogue;
 use fencepost_models::harness::system_fault::SystemFault;
 use fencepost_sim::fault::{Fault, Share, Target, Trigger};
@@ -29,17 +29,17 @@ pub struct Misfit {
 /// Returns the first conflict.
 pub fn fits<N>(fault: &Fault<N>, scene: &Scene) -> Result<(), Misfit> {
     let target = &fault.target;
-    if let Some(to) = fault.what.other() {
+    if let Some(to) = fault.kind.other() {
         check_link(target, to, scene)?;
     }
-    if let Trigger::Point { name, .. } = &fault.when
+    if let Trigger::Point { name, .. } = &fault.trigger
         && let Some(point) = scene.points().iter().find(|point| point.name == name)
     {
         check_point(target, point, scene)?;
     }
-    let kind = kinds::of(&fault.what);
+    let kind = kinds::of(&fault.kind);
     let checked = match kind.needs {
-        Needs::ANode => match kinds::of_system(&fault.what) {
+        Needs::ANode => match kinds::of_system(&fault.kind) {
             Some(system_fault) => check_system(system_fault, target, scene),
             None => Ok(()),
         },
@@ -83,23 +83,23 @@ fn check_link(one: &Target, other: &Target, scene: &Scene) -> Result<(), Misfit>
 fn check_point(target: &Target, point: &Point, scene: &Scene) -> Result<(), Misfit> {
     let has_role = |group: &FaultTargets, name: &str| group.every_role().any(|role| role.name == name);
     let passing: Vec<&FaultTargets> =
-        scene.groups.iter().copied().filter(|group| has_role(group, point.by)).collect();
+        scene.groups.iter().copied().filter(|group| has_role(group, point.role)).collect();
     let Some(first) = passing.first() else { return Ok(()) };
     let can_pass_in = |group: &FaultTargets| match target {
         Target::Node(name) => scene.node(name).is_some_and(|(own_group, _)| own_group == group),
         Target::Role(role) | Target::Some { role, .. } => {
             // Two roles of a group overlap if they are the same, or if every node of the group has one of them.
             let covers_group = |name: &str| group.all.is_some_and(|all| all.name == name);
-            let overlaps = role == point.by || covers_group(role) || covers_group(point.by);
-            role == EVERYBODY.name || has_role(group, role) && overlaps
+            let overlaps = role == point.role || covers_group(role) || covers_group(point.role);
+            role == ALL_NODES.name || has_role(group, role) && overlaps
         }
     };
     if passing.iter().any(|group| can_pass_in(group)) {
         return Ok(());
     }
-    let is_passed_by_all = first.all.is_some_and(|all| all.name == point.by);
-    let who = match first.every_role().find(|role| role.name == point.by && !is_passed_by_all) {
-        Some(role) => role.meaning.to_owned(),
+    let is_passed_by_all = first.all.is_some_and(|all| all.name == point.role);
+    let who = match first.every_role().find(|role| role.name == point.role && !is_passed_by_all) {
+        Some(role) => role.description.to_owned(),
         None => first.nodes.iter().map(|node| format!("`{}`", node.name)).collect::<Vec<_>>().join(" and "),
     };
     let message = format!("`{}` never passes the point `{}`", written(target), point.name);
@@ -114,8 +114,9 @@ fn check_system(fault: &SystemFault, target: &Target, scene: &Scene) -> Result<(
     let groups = scene.groups.iter().copied().filter(|group| (fault.is_of)(group)).collect();
     let system = Scene { groups, clients: scene.clients };
     if system.groups.is_empty() {
-        let mut locks =
-            Vec::from_iter(catalogue::built_in_locks().filter(|lock| (fault.is_of)(lock.family.aims)));
+        let mut locks = Vec::from_iter(
+            catalogue::built_in_locks().filter(|lock| (fault.is_of)(lock.family.fault_targets)),
+        );
         // If several families have the fault, one lock stands for each.
         if locks.iter().any(|lock| lock.family != locks[0].family) {
             locks.dedup_by_key(|lock| lock.family.name);
@@ -167,7 +168,7 @@ fn check_group(target: &Target, scene: &Scene) -> Result<(), Reason> {
 fn node_count(nodes: &[NodeInfo]) -> u32 {
     let count = |node: &NodeInfo| match node.count {
         NodeCount::One => 1,
-        NodeCount::These(count) => count,
+        NodeCount::Fixed(count) => count,
         NodeCount::Clients => 2,
     };
     nodes.iter().map(count).sum()

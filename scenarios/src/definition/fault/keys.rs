@@ -4,12 +4,11 @@
 
 use fencepost_input::bound::Bound;
 use fencepost_input::distinct::distinct;
-use fencepost_input::key::Absent::{Default, Means, Refused};
+use fencepost_input::key::Absent::{Default, Means, Required};
 use fencepost_input::key::{Key, Names, Value, key, number};
 use fencepost_input::quantity::{DURATION_MAX, INTEGER_MAX, Kind, Span};
 
-#[doc(alias = "KIND")]
-pub const WHAT: Key = key("kind", Value::Name(Names::FaultKinds), Refused, "the kind of fault", "\"pause\"");
+pub const KIND: Key = key("kind", Value::Name(Names::FaultKinds), Required, "the kind of fault", "\"pause\"");
 pub const PRESET: Key = key(
     "preset",
     Value::Name(Names::Presets),
@@ -18,32 +17,31 @@ pub const PRESET: Key = key(
     "\"clock-bump\"",
 );
 pub const TARGET: Key =
-    key("target", Value::Target, Refused, "the affected node, role, or subset of a role", "\"holder\"");
+    key("target", Value::Target, Required, "the affected node, role, or subset of a role", "\"holder\"");
 pub const AT: Key = key(
     "at",
-    Value::Moment,
-    Refused,
+    Value::Trigger,
+    Required,
     "the trigger: a time, an event, or a point in the target's code",
     "{ point = \"before-write\", occurrence = 1 }",
 );
 /// The keys that every fault has.
-pub(crate) const FAULT: &[Key] = &[WHAT, TARGET, AT];
+pub(crate) const FAULT: &[Key] = &[KIND, TARGET, AT];
 
 /// The allowed range of a time trigger.
 pub const TIME: Bound = duration("at", 0);
 
-#[doc(alias = "DURATION")]
-pub const LASTS: Key = number(
+pub const DURATION: Key = number(
     duration("duration", 0),
     Means("forever"),
     "the time until the fault ends; the effect of ending depends on the kind",
     "\"8s..20s\"",
 );
 /// The required `duration` of a fault that must end.
-pub(crate) const LASTS_NEEDED: Key = Key { absent: Refused, ..LASTS };
+pub(crate) const LASTS_NEEDED: Key = Key { absent: Required, ..DURATION };
 
 pub(crate) const POINT: Key =
-    key("point", Value::Name(Names::Points), Refused, "the point in the target's code", "\"before-write\"");
+    key("point", Value::Name(Names::Points), Required, "the point in the target's code", "\"before-write\"");
 pub(crate) const PASSING: Key = number(
     count("occurrence", INTEGER_MAX),
     Default("1"),
@@ -53,7 +51,7 @@ pub(crate) const PASSING: Key = number(
 /// The keys of `at` with a point.
 pub const POINT_KEYS: &[Key] = &[POINT, PASSING];
 
-pub(crate) const EVENT: Key = key("event", Value::Name(Names::Events), Refused, "the event", "\"grant\"");
+pub(crate) const EVENT: Key = key("event", Value::Name(Names::Events), Required, "the event", "\"grant\"");
 pub(crate) const OCCURRENCE: Key = number(
     count("occurrence", INTEGER_MAX),
     Default("1"),
@@ -68,7 +66,7 @@ pub const EVENT_KEYS: &[Key] = &[EVENT, OCCURRENCE, AFTER];
 /// Returns the names of the keys of all fault kinds.
 pub(crate) fn names_of_all() -> Vec<&'static str> {
     let own = super::kinds::all().flat_map(|kind| kind.own_keys());
-    distinct([WHAT, PRESET, TARGET, AT, LASTS].into_iter().chain(own).map(|key| key.name))
+    distinct([KIND, PRESET, TARGET, AT, DURATION].into_iter().chain(own).map(|key| key.name))
 }
 
 /// Returns the bounds of a duration of at least `least_ns`.

@@ -12,7 +12,7 @@ use fencepost_input::key::{Key, Value};
 use fencepost_sim::action::Action;
 use fencepost_sim::fault::{FaultKind as Effect, PauseCause, Shape, Target};
 
-use super::keys::{FAULT, LASTS, LASTS_NEEDED};
+use super::keys::{DURATION, FAULT, LASTS_NEEDED};
 
 pub use system::of_system;
 
@@ -22,8 +22,7 @@ pub struct FaultKindInfo {
     /// The value of the `kind` key.
     pub name: &'static str,
     /// The fault, with a file key in place of each number.
-    #[doc(alias = "kind")]
-    pub what: Effect<Key>,
+    pub kind: Effect<Key>,
     /// The non-numeric keys: other nodes, flags and names.
     pub words: &'static [Key],
     /// Whether at least one kind-specific key is required.
@@ -35,8 +34,7 @@ pub struct FaultKindInfo {
     /// The effect of `duration`, or the reason why there is none.
     pub end: End,
     /// The display template. A name in braces stands for the target or the value of a key.
-    #[doc(alias = "template")]
-    pub said: &'static str,
+    pub template: &'static str,
 }
 
 /// The requirement that a target must meet for a fault to have an effect.
@@ -54,24 +52,20 @@ pub enum Needs {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
     /// `duration` is optional. Without it the fault is permanent.
-    #[doc(alias = "Optional")]
-    IfWanted(&'static str),
+    Optional(&'static str),
     /// `duration` is required, typically because the simulation would otherwise never become idle.
-    #[doc(alias = "Required")]
-    Always(&'static str),
+    Required(&'static str),
     /// The fault ends automatically and takes no `duration`.
-    #[doc(alias = "Automatic")]
-    ByItself(&'static str),
+    Automatic(&'static str),
 }
 
 impl End {
     /// Returns the `duration` key, or `None` if the fault takes none.
-    #[doc(alias = "duration")]
-    pub(crate) fn lasts(self) -> Option<Key> {
+    pub(crate) fn duration(self) -> Option<Key> {
         match self {
-            End::IfWanted(_) => Some(LASTS),
-            End::Always(_) => Some(LASTS_NEEDED),
-            End::ByItself(_) => None,
+            End::Optional(_) => Some(DURATION),
+            End::Required(_) => Some(LASTS_NEEDED),
+            End::Automatic(_) => None,
         }
     }
 }
@@ -89,7 +83,7 @@ pub fn named(name: &str) -> Option<&'static FaultKindInfo> {
 /// Returns the table entry for a fault.
 pub fn of<N>(what: &Effect<N>) -> &'static FaultKindInfo {
     let wanted = Action::from(what.map(&mut |_| ()));
-    let is_same = |kind: &&FaultKindInfo| match Action::from(kind.what.map(&mut |_| ())) {
+    let is_same = |kind: &&FaultKindInfo| match Action::from(kind.kind.map(&mut |_| ())) {
         // The faults of all systems share one variant, so its content must be compared too.
         listed @ Action::System(_) => listed == wanted,
         listed => discriminant(&listed) == discriminant(&wanted),
@@ -139,18 +133,18 @@ impl FaultKindInfo {
     /// Returns the numeric keys, in the order in which [`Effect::map`] visits them.
     pub fn numbers(&self) -> Vec<Key> {
         let mut keys = Vec::new();
-        self.what.map(&mut |key| keys.push(*key));
+        self.kind.map(&mut |key| keys.push(*key));
         keys
     }
 
     /// Returns all keys of this kind, with examples that are valid for it.
     pub fn keys(&self) -> Vec<Key> {
         let mut keys = FAULT.to_vec();
-        keys.extend(self.end.lasts());
+        keys.extend(self.end.duration());
         keys.extend(self.own_keys());
         // The general examples name the holder and one of its points, which do not suit every kind.
         let target = match self.needs {
-            Needs::ANode if of_system(&self.what).is_some() => "\"primary\"",
+            Needs::ANode if of_system(&self.kind).is_some() => "\"primary\"",
             Needs::ANode => return keys,
             Needs::ADisk => "\"ledger\"",
             Needs::AGroup => "\"all nodes\"",

@@ -4,7 +4,7 @@ use fencepost_input::quantity::Kind;
 use fencepost_models::catalogue::advice;
 use fencepost_models::client::lock::LockInfo;
 
-use super::strike::can_strike;
+use super::strike::can_fire;
 use crate::definition::parameters::{KnownParameter, Origin, Parameter};
 use crate::definition::scenario::{Row, Scenario};
 
@@ -44,8 +44,8 @@ impl Scenario {
         if listed.contains(&row.lock) || !self.has_faults() {
             return None;
         }
-        if faults.iter().all(|fault| can_strike(fault, row).is_err()) {
-            let why = faults.first().and_then(|fault| can_strike(fault, row).err());
+        if faults.iter().all(|fault| can_fire(fault, row).is_err()) {
+            let why = faults.first().and_then(|fault| can_fire(fault, row).err());
             return Some(why.unwrap_or_else(|| "the scenario has no fault for this lock".to_owned()));
         }
         // The unlocked baseline has no server, so only the clients' faults can be expected of it.
@@ -56,8 +56,8 @@ impl Scenario {
             self.faults_of(lock) == faults && !lock.is_unlocked() && !self.is_control(lock)
         };
         let escaped_beside = |lock| {
-            let mut faced = faults.iter().filter(|fault| can_strike(fault, Row { lock, ..row }).is_ok());
-            faced.find_map(|fault| can_strike(fault, row).err())
+            let mut faced = faults.iter().filter(|fault| can_fire(fault, Row { lock, ..row }).is_ok());
+            faced.find_map(|fault| can_fire(fault, row).err())
         };
         let reasons: Vec<String> =
             listed.into_iter().filter(is_peer).map(escaped_beside).collect::<Option<_>>()?;

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use fencepost_input::key::canonical_name;
 use toml::de::{DeTable, DeValue};
 
-use super::keys::WHAT;
+use super::keys::KIND;
 use super::kinds::{self, FaultKindInfo};
 
 /// A predefined fault.
@@ -48,7 +48,7 @@ pub fn named(name: &str) -> Option<&'static Preset> {
 impl Preset {
     /// Returns the kind of fault.
     pub fn kind(&self) -> &'static FaultKindInfo {
-        let (_, kind) = self.values().find(|(key, _)| *key == WHAT.name).expect("every preset has a kind");
+        let (_, kind) = self.values().find(|(key, _)| *key == KIND.name).expect("every preset has a kind");
         kind.as_str().and_then(kinds::named).expect("there is such a kind")
     }
 

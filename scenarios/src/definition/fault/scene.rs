@@ -3,8 +3,8 @@
 use fencepost_input::distinct::distinct;
 use fencepost_input::nearest::did_you_mean;
 use fencepost_input::quantity::Span;
-use fencepost_models::base::aims::{
-    CLIENTS, EVERYBODY, FaultTargets, Named, NodeCount, NodeInfo, Point, Role,
+use fencepost_models::base::fault_targets::{
+    ALL_NODES, CLIENTS, FaultTargets, Named, NodeCount, NodeInfo, Point, Role,
 };
 use fencepost_models::catalogue::roles::is_client_name;
 use fencepost_models::catalogue::{self, WORKLOADS};
@@ -85,8 +85,8 @@ impl Scene {
         workloads: impl IntoIterator<Item = &'static WorkloadInfo>,
         clients: Span,
     ) -> Scene {
-        let locks = locks.into_iter().map(|lock| lock.family.aims);
-        let workloads = workloads.into_iter().map(|workload| workload.aims());
+        let locks = locks.into_iter().map(|lock| lock.family.fault_targets);
+        let workloads = workloads.into_iter().map(|workload| workload.fault_targets());
         Scene { groups: distinct(IN_EVERY_RUN.into_iter().chain(locks).chain(workloads)), clients }
     }
 
@@ -103,7 +103,7 @@ impl Scene {
 
     /// Returns the roles that a target can name.
     pub fn roles(&self) -> Vec<Role> {
-        distinct(self.groups.iter().flat_map(|group| group.every_role()).copied().chain([EVERYBODY]))
+        distinct(self.groups.iter().flat_map(|group| group.every_role()).copied().chain([ALL_NODES]))
     }
 
     /// Returns all nodes, with one entry for each numbered series.
@@ -126,7 +126,7 @@ impl Scene {
         let is_named = |node: &&NodeInfo| match (node.count, number_of(node, name)) {
             (NodeCount::One, _) => node.name == name,
             (_, None) => false,
-            (NodeCount::These(count), Some(number)) => number <= i64::from(count),
+            (NodeCount::Fixed(count), Some(number)) => number <= i64::from(count),
             // The number of clients can be a range, and the node must exist in every run.
             (NodeCount::Clients, Some(number)) => number <= self.clients.low,
         };
@@ -174,7 +174,7 @@ impl Scene {
         let nodes = self.nodes().into_iter().flat_map(|node| {
             let count = match node.count {
                 NodeCount::One => return vec![node.name.to_owned()],
-                NodeCount::These(count) => i64::from(count),
+                NodeCount::Fixed(count) => i64::from(count),
                 NodeCount::Clients => self.clients.low,
             };
             (1..=count.min(3)).map(|number| format!("{}-{number}", node.name)).collect()
@@ -187,7 +187,7 @@ impl Scene {
         let node = self.nodes().into_iter().find(|node| number_of(node, name).is_some())?;
         let (count, is_parameter) = match node.count {
             NodeCount::One => return None,
-            NodeCount::These(count) => (i64::from(count), false),
+            NodeCount::Fixed(count) => (i64::from(count), false),
             NodeCount::Clients => (self.clients.low, true),
         };
         let kind = node.name;
@@ -206,8 +206,8 @@ impl Scene {
 /// Diagnoses a name that exists only with locks outside this scenario.
 fn in_other_locks(name: &str) -> Option<UnknownTarget> {
     let has_target = |lock: &&LockInfo| {
-        let scene = Scene { groups: vec![lock.family.aims], clients: Span::exactly(0) };
-        let is_role = lock.family.aims.every_role().any(|role| role.name == name);
+        let scene = Scene { groups: vec![lock.family.fault_targets], clients: Span::exactly(0) };
+        let is_role = lock.family.fault_targets.every_role().any(|role| role.name == name);
         is_role || scene.node(name).is_some() || scene.parts().iter().any(|(written, _)| written == name)
     };
     let locks: Vec<&str> = catalogue::locks().into_iter().filter(has_target).map(|lock| lock.name).collect();
@@ -244,7 +244,7 @@ pub fn written(target: &Target) -> String {
 pub fn shown(node: &NodeInfo) -> String {
     match node.count {
         NodeCount::One => node.name.to_owned(),
-        NodeCount::These(_) | NodeCount::Clients => format!("{}-1, …", node.name),
+        NodeCount::Fixed(_) | NodeCount::Clients => format!("{}-1, …", node.name),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Checks that a fault can fire. A clean run without its fault proves nothing.
 
-use fencepost_models::base::aims::CLIENTS;
+use fencepost_models::base::fault_targets::CLIENTS;
 use fencepost_models::catalogue::WORKLOADS;
 use fencepost_models::harness::run::misses_ledger;
 use fencepost_sim::fault::{Fault, Target, Trigger};
@@ -24,8 +24,7 @@ pub struct Strikes {
 ///
 /// # Errors
 /// Returns the reason why it cannot.
-#[doc(alias = "can_fire")]
-pub fn can_strike<N>(fault: &Fault<N>, row: Row) -> Result<(), String> {
+pub fn can_fire<N>(fault: &Fault<N>, row: Row) -> Result<(), String> {
     let scene = Scene::of_row(row);
     targets(fault).try_for_each(|target| {
         check_called(target, row)?;
@@ -42,12 +41,14 @@ pub fn can_strike<N>(fault: &Fault<N>, row: Row) -> Result<(), String> {
     }
     // Only the clocks of the clients and of the lock's own servers can affect the lock.
     if let Target::Node(name) = &fault.target
-        && is_of_clock(&fault.what)
-        && scene.node(name).is_some_and(|(group, _)| *group != CLIENTS && group != row.lock.family.aims)
+        && is_of_clock(&fault.kind)
+        && scene
+            .node(name)
+            .is_some_and(|(group, _)| *group != CLIENTS && group != row.lock.family.fault_targets)
     {
         return Err(format!("`{name}` takes no part in the lock, and never reads its clock"));
     }
-    if let Trigger::Point { name, .. } = &fault.when
+    if let Trigger::Point { name, .. } = &fault.trigger
         && !scene.points().iter().any(|point| point.name == name)
     {
         return Err(format!("with the lock `{}` no node passes the point `{name}`", row.lock.name));
@@ -59,13 +60,13 @@ pub fn can_strike<N>(fault: &Fault<N>, row: Row) -> Result<(), String> {
 /// comparison with etcd. A fault of the ledger never is: every row has data, and this one's would go untested.
 pub(crate) fn is_for_another_row(fault: &Template, row: Row, scenario: &Scenario) -> bool {
     let fires_in =
-        |other: Row| scenario.faults_of(other.lock).contains(fault) && can_strike(fault, other).is_ok();
+        |other: Row| scenario.faults_of(other.lock).contains(fault) && can_fire(fault, other).is_ok();
     !misses_ledger(fault, row.lock) && scenario.rows().into_iter().any(fires_in)
 }
 
 /// Returns the target of a fault, and the other end of its connection if it has one.
 pub(crate) fn targets<N>(fault: &Fault<N>) -> impl Iterator<Item = &Target> {
-    [Some(&fault.target), fault.what.other()].into_iter().flatten()
+    [Some(&fault.target), fault.kind.other()].into_iter().flatten()
 }
 
 /// Returns why the first fault cannot fire, if none of them can with the row's workload. The lock is ignored, because
@@ -80,7 +81,7 @@ pub(crate) fn why_none_fires(faults: &[Template], row: Row) -> Option<String> {
 fn check_called(target: &Target, row: Row) -> Result<(), String> {
     let Target::Node(name) = target else { return Ok(()) };
     let calls = |workload: &fencepost_models::workload::WorkloadInfo| {
-        workload.aims().nodes.iter().any(|node| node.name == name)
+        workload.fault_targets().nodes.iter().any(|node| node.name == name)
     };
     match WORKLOADS.iter().any(calls) && !calls(row.workload) {
         true => Err(format!("the workload `{}` never calls `{name}`", row.workload.name)),

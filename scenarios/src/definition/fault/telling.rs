@@ -1,7 +1,7 @@
 //! Short descriptions of faults: `pause of the holder at before-write, occurrence 2`.
 
 use fencepost_input::quantity::{Kind, written_duration};
-use fencepost_models::base::aims::is_message_event;
+use fencepost_models::base::fault_targets::is_message_event;
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
 
 use super::kinds::{self, FaultKindInfo};
@@ -11,19 +11,18 @@ use super::{Number, keys};
 /// A number that can appear in a description.
 pub trait Figure {
     /// Formats the number for display.
-    #[doc(alias = "format")]
-    fn said(&self, kind: Kind) -> String;
+    fn format(&self, kind: Kind) -> String;
 }
 
 impl Figure for Number {
-    fn said(&self, kind: Kind) -> String {
+    fn format(&self, kind: Kind) -> String {
         self.written(kind)
     }
 }
 
 impl Figure for i64 {
     /// Truncates durations of a second or more to milliseconds. A saved run keeps the exact value.
-    fn said(&self, kind: Kind) -> String {
+    fn format(&self, kind: Kind) -> String {
         match kind {
             Kind::Duration if self.abs() >= 1_000_000_000 => written_duration(self - self % 1_000_000),
             _ => kind.written(*self),
@@ -33,17 +32,17 @@ impl Figure for i64 {
 
 /// Describes the kind, target and trigger of a fault.
 pub fn in_words<N: Figure>(fault: &Fault<N>) -> String {
-    format!("{} {}", describe_kind(fault), describe_trigger(&fault.when))
+    format!("{} {}", describe_kind(fault), describe_trigger(&fault.trigger))
 }
 
 /// Describes a fault and its duration.
 pub fn in_full<N: Figure>(fault: &Fault<N>) -> String {
-    let lasts = match &fault.lasts_ns {
+    let lasts = match &fault.duration_ns {
         Some(lasts_ns) => {
-            let how = if matches!(fault.what, FaultKind::RestoreBackup) { "restored after" } else { "for" };
-            format!(", {how} {}", lasts_ns.said(Kind::Duration))
+            let how = if matches!(fault.kind, FaultKind::RestoreBackup) { "restored after" } else { "for" };
+            format!(", {how} {}", lasts_ns.format(Kind::Duration))
         }
-        None if kinds::of(&fault.what).end.lasts().is_none() => String::new(),
+        None if kinds::of(&fault.kind).end.duration().is_none() => String::new(),
         None => ", forever".to_owned(),
     };
     in_words(fault) + &lasts
@@ -76,15 +75,15 @@ pub fn schedule_in_words(faults: &[Fault]) -> Vec<String> {
 
 /// Fills the template of a fault's kind with its numbers and targets.
 fn describe_kind<N: Figure>(fault: &Fault<N>) -> String {
-    let kind = kinds::of(&fault.what);
-    let mut text = match fault.what {
+    let kind = kinds::of(&fault.kind);
+    let mut text = match fault.kind {
         FaultKind::Cut { both_ways: false, .. } => "cut from {target} to {to}".to_owned(),
-        _ => kind.said.to_owned(),
+        _ => kind.template.to_owned(),
     };
-    for (name, value) in values(kind, &fault.what) {
+    for (name, value) in values(kind, &fault.kind) {
         text = text.replace(&format!("{{{name}}}"), &value);
     }
-    if let Some(to) = fault.what.other() {
+    if let Some(to) = fault.kind.other() {
         text = text.replace("{to}", &describe_target(to));
     }
     text.replace("{target}", &describe_target(&fault.target))
@@ -97,22 +96,22 @@ fn values<N: Figure>(kind: &FaultKindInfo, what: &FaultKind<N>) -> Vec<(&'static
     what.map(&mut |number| {
         let key = keys.next().expect("the table has a key for each number");
         let bound = key.bound();
-        values.push((key.name, number.said(bound.kind)));
+        values.push((key.name, number.format(bound.kind)));
     });
     values
 }
 
 fn describe_trigger<N: Figure>(when: &Trigger<N>) -> String {
     match when {
-        Trigger::Time { ns } => format!("at {}", ns.said(keys::TIME.kind)),
-        Trigger::Point { name, passing } => format!("at {name}, occurrence {}", passing.said(Kind::Count)),
+        Trigger::Time { ns } => format!("at {}", ns.format(keys::TIME.kind)),
+        Trigger::Point { name, passing } => format!("at {name}, occurrence {}", passing.format(Kind::Count)),
         Trigger::Event { name, occurrence, after_ns } => {
             let name = if is_message_event(name) { name.replace('-', " ") } else { name.clone() };
-            let event = match occurrence.said(Kind::Count) {
+            let event = match occurrence.format(Kind::Count) {
                 first if first == "1" => format!("first {name}"),
                 nth => format!("{name} {nth}"),
             };
-            match after_ns.said(Kind::Duration) {
+            match after_ns.format(Kind::Duration) {
                 none if none == "0s" => format!("at the {event}"),
                 after => format!("{after} after the {event}"),
             }

@@ -7,7 +7,7 @@ use fencepost_input::nearest::did_you_mean;
 use fencepost_sim::fault::{Target, Trigger};
 
 use super::fit::fits;
-use super::keys::{AFTER, LASTS, OCCURRENCE, PASSING, TIME};
+use super::keys::{AFTER, DURATION, OCCURRENCE, PASSING, TIME};
 use super::kinds::{self, End};
 use super::scene::{Scene, written};
 use super::strike::targets;
@@ -15,12 +15,12 @@ use super::{Number, Template};
 
 /// Returns the first reason why a fault cannot be scheduled in `scene`.
 pub(crate) fn check(fault: &Template, scene: &Scene) -> Result<(), String> {
-    let kind = kinds::of(&fault.what);
+    let kind = kinds::of(&fault.kind);
     targets(fault).try_for_each(|target| check_target(target, scene))?;
-    check_trigger(&fault.when, scene)?;
-    match (kind.end, &fault.lasts_ns) {
-        (End::Always(_), None) => return Err(format!("{} needs a duration", kind.with_article())),
-        (End::ByItself(how), Some(_)) => {
+    check_trigger(&fault.trigger, scene)?;
+    match (kind.end, &fault.duration_ns) {
+        (End::Required(_), None) => return Err(format!("{} needs a duration", kind.with_article())),
+        (End::Automatic(how), Some(_)) => {
             return Err(format!("{} takes no duration: it ends {how}", kind.with_article()));
         }
         _ => check_numbers(fault)?,
@@ -31,17 +31,17 @@ pub(crate) fn check(fault: &Template, scene: &Scene) -> Result<(), String> {
 /// Checks every number of a fault against the bounds of its key.
 pub(crate) fn check_numbers(fault: &Template) -> Result<(), String> {
     let mut numbers = Vec::new();
-    fault.what.map(&mut |number| numbers.push(number.clone()));
-    let keys = kinds::of(&fault.what).numbers();
+    fault.kind.map(&mut |number| numbers.push(number.clone()));
+    let keys = kinds::of(&fault.kind).numbers();
     keys.iter().zip(&numbers).try_for_each(|(key, number)| within(key.bound(), number))?;
-    match &fault.when {
+    match &fault.trigger {
         Trigger::Time { ns } => within(TIME, ns),
         Trigger::Point { passing, .. } => within(PASSING.bound(), passing),
         Trigger::Event { occurrence, after_ns, .. } => {
             within(OCCURRENCE.bound(), occurrence).and(within(AFTER.bound(), after_ns))
         }
     }?;
-    fault.lasts_ns.iter().try_for_each(|lasts_ns| within(LASTS.bound(), lasts_ns))
+    fault.duration_ns.iter().try_for_each(|lasts_ns| within(DURATION.bound(), lasts_ns))
 }
 
 fn check_target(target: &Target, scene: &Scene) -> Result<(), String> {

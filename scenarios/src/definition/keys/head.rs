@@ -2,20 +2,19 @@
 
 #![expect(missing_docs, reason = "each key carries its own description")]
 
-use fencepost_input::key::Absent::{Default, Means, Refused};
+use fencepost_input::key::Absent::{Default, Means, Required};
 use fencepost_input::key::{Key, Names, Value, key};
 
 use super::per_lock::{CONTROLS, EXPLAIN, INJECTS, SETUPS};
 use crate::definition::scenario::FORMAT;
 
 pub const FORMAT_KEY: Key =
-    key("format", Value::Exactly(FORMAT), Refused, "the version of the file format", "1");
-pub const TITLE: Key = key("title", Value::Line, Refused, "a one-line summary", "\"A pause of the holder\"");
-#[doc(alias = "DESCRIPTION")]
-pub const STORY: Key = key(
+    key("format", Value::Exactly(FORMAT), Required, "the version of the file format", "1");
+pub const TITLE: Key = key("title", Value::Line, Required, "a one-line summary", "\"A pause of the holder\"");
+pub const DESCRIPTION: Key = key(
     "description",
     Value::Text,
-    Refused,
+    Required,
     "what happens, for a reader who is new to the scenario",
     "\"\"\"what happens, in two or three sentences\"\"\"",
 );
@@ -26,8 +25,7 @@ pub const PUBLISHED: Key = key(
     "a published result and its source, shown beside the simulated share of jobs with an anomaly",
     "\"about 18 % of the updates were lost (https://example.org/report)\"",
 );
-#[doc(alias = "VARIANTS")]
-pub const ALSO_WITH: Key = key(
+pub const VARIANTS: Key = key(
     "variants",
     Value::Settings,
     Means("none"),
@@ -35,7 +33,7 @@ pub const ALSO_WITH: Key = key(
     "[\"lease=5s\", \"lease=5s work=1s\"]",
 );
 pub const LOCKS: Key =
-    key("locks", Value::Names(Names::Locks), Refused, "the locks to test", "[\"redis\", \"none\"]");
+    key("locks", Value::Names(Names::Locks), Required, "the locks to test", "[\"redis\", \"none\"]");
 pub const WORKLOADS: Key = key(
     "workloads",
     Value::Names(Names::Workloads),
@@ -59,7 +57,7 @@ pub const SEEDS: Key = key(
 );
 /// `default` in a table of seeds.
 pub const SEEDS_OF_OTHERS: Key =
-    key("default", Value::SeedCount, Refused, "the number of seeds for unlisted locks", "300");
+    key("default", Value::SeedCount, Required, "the number of seeds for unlisted locks", "300");
 pub const PARAMETERS: Key = key(
     "parameters",
     Value::Parameters,
@@ -115,10 +113,10 @@ pub(crate) const FOCUS_BLAME: Key = key(
 pub const HEAD: &[Key] = &[
     FORMAT_KEY,
     TITLE,
-    STORY,
+    DESCRIPTION,
     INJECTS,
     PUBLISHED,
-    ALSO_WITH,
+    VARIANTS,
     LOCKS,
     CONTROLS,
     WORKLOADS,

@@ -1,6 +1,6 @@
 //! The keys that say something about particular locks: setups, explanations and controls.
 
-use fencepost_input::key::Absent::{Means, Refused};
+use fencepost_input::key::Absent::{Means, Required};
 use fencepost_input::key::{Key, Names, Value, key};
 
 pub(crate) const INJECTS: Key = key(
@@ -35,7 +35,7 @@ pub(crate) const EXPLAIN: Key = key(
 pub(crate) const FOR_LOCK: Key = key(
     "lock",
     Value::Names(Names::LocksAndFamilies),
-    Refused,
+    Required,
     "the locks that this table applies to; they need not be listed in `locks`",
     "\"redis*\"",
 );

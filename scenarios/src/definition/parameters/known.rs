@@ -156,7 +156,7 @@ fn of_setting(setting: &Setting) -> KnownParameter {
         kind,
         // Leaked once per setting, for a list that lives as long as the process.
         default: span(setting.default).written(kind).leak(),
-        meaning: setting.meaning,
+        meaning: setting.description,
         detail: detail(setting),
         allowed: span(setting.allowed),
         drawn: if setting.varies { Drawn::AtEachUse } else { Drawn::OncePerRun },

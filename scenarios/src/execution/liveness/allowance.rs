@@ -55,7 +55,7 @@ pub fn planned_allowance_ns(config: &RunConfig, lock: &Lock) -> u64 {
 
 /// Returns `true` if the fault can leave a server with a connection whose peer is gone.
 pub fn is_silencing(fault: &Fault) -> bool {
-    fault.what == FaultKind::PowerOff || is_in_network(&fault.what)
+    fault.kind == FaultKind::PowerOff || is_in_network(&fault.kind)
 }
 
 /// Allows for a service that expires a lease late, its lock-delay, and a client at its longest backoff.
@@ -72,7 +72,7 @@ fn allowance_of(config: &RunConfig, lock: Option<&Lock>, is_silenced: impl FnOnc
     let blocked = if waits_for_silent_peer && !by_session { waiter_timeout } else { Duration::ZERO };
     // A scheduled client that times the holder's lease itself starts at one tick, and can take over only at a later
     // one.
-    let needs_ticks = config.workload.pace == Pace::AtEachTick && config.lock.profile().is_timed_by_waiters;
+    let needs_ticks = config.workload.pace == Pace::Scheduled && config.lock.profile().is_timed_by_waiters;
     let tick = if needs_ticks { config.tick_every } else { Duration::ZERO };
     nanos(
         2 * (tenure.max(config.lock_at_least) + config.timeout + tick)
@@ -144,7 +144,7 @@ pub(super) fn backoff_ns(config: &RunConfig) -> u64 {
 
 /// Returns the time that a fault can cost: its duration, plus the delay or clock offset that it leaves behind.
 pub fn extent_ns(fault: &Fault) -> i64 {
-    let by_ns = match fault.what {
+    let by_ns = match fault.kind {
         FaultKind::ClockStep { by_ns }
         | FaultKind::ClockStrobe { by_ns, .. }
         | FaultKind::ClockSlew { by_ns, .. }
@@ -152,15 +152,15 @@ pub fn extent_ns(fault: &Fault) -> i64 {
         | FaultKind::SlowDisk { by_ns } => by_ns.abs(),
         _ => 0,
     };
-    by_ns + fault.lasts_ns.unwrap_or(0)
+    by_ns + fault.duration_ns.unwrap_or(0)
 }
 
 /// Returns the longest delay of a held message, or `u64::MAX` if one is held for good. This reads the schedule, because
 /// the history omits a delivery if the connection closed first.
 pub(crate) fn longest_hold_ns(config: &RunConfig) -> u64 {
     let holds =
-        config.faults.iter().filter(|fault| matches!(fault.what.to_action(), Action::HoldMessage { .. }));
-    holds.map(|fault| fault.lasts_ns.map_or(u64::MAX, i64::unsigned_abs)).max().unwrap_or(0)
+        config.faults.iter().filter(|fault| matches!(fault.kind.to_action(), Action::HoldMessage { .. }));
+    holds.map(|fault| fault.duration_ns.map_or(u64::MAX, i64::unsigned_abs)).max().unwrap_or(0)
 }
 
 /// Converts a duration to nanoseconds, saturating.

@@ -75,7 +75,7 @@ fn has_no_job_left(config: &RunConfig, output: &RunOutput, worker: WorkerId) -> 
         }
     }
     // A client that gives up on a list leaves all of it to the others.
-    let has_left = config.workload.pace == Pace::FromAList && !given_up.is_empty();
+    let has_left = config.workload.pace == Pace::Batch && !given_up.is_empty();
     let mut settled = given_up;
     settled.extend(written.into_values());
     has_left || settled.len() >= config.jobs as usize
@@ -83,7 +83,7 @@ fn has_no_job_left(config: &RunConfig, output: &RunOutput, worker: WorkerId) -> 
 
 /// Returns the number of unfinished jobs, without the ticks that were skipped by design.
 pub(super) fn jobs_outstanding(config: &RunConfig, analysis: &Analysis) -> u64 {
-    let skipped = if config.workload.pace == Pace::AtEachTick { analysis.counts.jobs_missed } else { 0 };
+    let skipped = if config.workload.pace == Pace::Scheduled { analysis.counts.jobs_missed } else { 0 };
     analysis.counts.jobs_unfinished.saturating_sub(skipped)
 }
 

@@ -25,8 +25,7 @@ pub struct SeedResult {
     /// The possible causes of unfinished jobs.
     pub(crate) obstacles: BTreeSet<Obstacle>,
     /// Whether each of the scenario's faults fired before all work was done.
-    #[doc(alias = "fired")]
-    pub struck: Vec<bool>,
+    pub fired: Vec<bool>,
 }
 
 impl SeedResult {

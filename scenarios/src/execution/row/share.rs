@@ -23,7 +23,7 @@ pub struct Share {
 impl Count {
     /// Returns the anomaly that a double holder causes in a workload.
     pub fn harm_of(workload: &WorkloadInfo) -> Count {
-        match workload.harm {
+        match workload.anomaly {
             Harm::LostDebits => Count::LostDebits,
             Harm::DoubleDebits => Count::DoubleDebits,
         }

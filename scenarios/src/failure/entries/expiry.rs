@@ -4,7 +4,7 @@
 //! simulate has a `staging`, which builds the scenarios that bring it about for a team's design.
 
 use fencepost_input::quantity::{MS, SECOND, Span, written_duration};
-use fencepost_models::base::aims::SERVERS;
+use fencepost_models::base::fault_targets::SERVERS;
 use fencepost_sim::fault::{FaultKind, Trigger};
 
 use super::SAFE_TO_REPEAT;

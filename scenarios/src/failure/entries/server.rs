@@ -4,7 +4,7 @@
 //! simulate has a `staging`, which builds the scenarios that bring it about for a team's design.
 
 use fencepost_input::quantity::MS;
-use fencepost_models::base::aims::SERVERS;
+use fencepost_models::base::fault_targets::SERVERS;
 use fencepost_models::systems::redis::flush::FLUSH as FLUSH_FAULT;
 use fencepost_sim::action::Action;
 use fencepost_sim::fault::FaultKind;
@@ -35,7 +35,7 @@ pub(crate) static FLUSH: Failure = Failure {
         Answer::Deployment,
         Answer::NoErrors,
     ],
-    applies: |stage| (FLUSH_FAULT.is_of)(stage.lock().family.aims),
+    applies: |stage| (FLUSH_FAULT.is_of)(stage.lock().family.fault_targets),
     staging: Some(|stage| {
         let flush = Action::System(FLUSH_FAULT.kind).into_kind();
         vec![stage.fault(stage.contended_load(), flush, stage.servers(), stage.soon_after_grant(), None)]

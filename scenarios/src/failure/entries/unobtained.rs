@@ -37,9 +37,13 @@ pub(crate) static STOPS_COMPETING: Failure = Failure {
 fn stops_competing(stage: &Stage) -> Vec<Option<Form>> {
     let load = stage.light_load();
     let form = |partition_ns| {
-        let lasts_ns = Some(partition_ns + load.work.high + stage.tick_ns(load));
-        let outage =
-            [Fault { what: FaultKind::Isolate, target: all("client"), when: stage.during_job(), lasts_ns }];
+        let duration_ns = Some(partition_ns + load.work.high + stage.tick_ns(load));
+        let outage = [Fault {
+            kind: FaultKind::Isolate,
+            target: all("client"),
+            trigger: stage.during_job(),
+            duration_ns,
+        }];
         let form = stage.form(load, &outage, "mistake=stop-competing give_up_after=2s")?;
         let control = stage.form(load, &outage, "").map(|persistent| persistent.scenario);
         // If work resumes, some client has seen no failure, and so has not made the mistake.

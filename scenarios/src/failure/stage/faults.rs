@@ -4,23 +4,23 @@
 //! `EXPIRE` it leaves a lock that never does. A holder is therefore stopped in its job, and after each response.
 
 use fencepost_input::quantity::{MS, SECOND, Span};
-use fencepost_models::base::aims::{PRIMARY, SERVERS};
+use fencepost_models::base::fault_targets::{PRIMARY, SERVERS};
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
 
 use super::{Form, Load, Stage};
 use crate::experiment::messages::responses;
 
 impl Stage {
-    /// Stages one fault. It lasts for ever if `lasts_ns` is `None`.
+    /// Stages one fault. It lasts for ever if `duration_ns` is `None`.
     pub fn fault(
         &self,
         load: Load,
-        what: FaultKind,
+        kind: FaultKind,
         target: Target,
-        when: Trigger,
-        lasts_ns: Option<i64>,
+        trigger: Trigger,
+        duration_ns: Option<i64>,
     ) -> Option<Form> {
-        self.form(load, &[Fault { what, target, when, lasts_ns }], "")
+        self.form(load, &[Fault { kind, target, trigger, duration_ns }], "")
     }
 
     /// Stages a fault of the first holder, for each time at which a second client may then come.
@@ -28,7 +28,7 @@ impl Stage {
         &self,
         work: Span,
         what: &FaultKind,
-        when: Trigger,
+        trigger: Trigger,
         lasts_ns: i64,
         settings: &str,
     ) -> Vec<Option<Form>> {
@@ -39,7 +39,8 @@ impl Stage {
             early_ns.filter(|ns| *ns <= self.least_hold_ns()).map(|_| self.least_hold_ns() + SECOND);
         let late = self.load_after_expiry(work);
         let early = early_ns.into_iter().chain(released_ns).map(|late_ns| late.late_by(late_ns));
-        let faults = [Fault { what: what.clone(), target: role("holder"), when, lasts_ns: Some(lasts_ns) }];
+        let faults =
+            [Fault { kind: what.clone(), target: role("holder"), trigger, duration_ns: Some(lasts_ns) }];
         [late].into_iter().chain(early).map(|load| self.form(load, &faults, settings)).collect()
     }
 

@@ -12,7 +12,7 @@ use fencepost_input::section::{Entry, Reader, Section, tables};
 use fencepost_sim::fault::{Fault, Target};
 
 use crate::definition::fault::fit::fits;
-use crate::definition::fault::keys::{self, LASTS, PRESET, WHAT, names_of_all};
+use crate::definition::fault::keys::{self, DURATION, KIND, PRESET, names_of_all};
 use crate::definition::fault::kinds::{self, End, FaultKindInfo};
 use crate::definition::fault::scene::Scene;
 use crate::definition::fault::{Number, Template, presets};
@@ -72,7 +72,7 @@ impl<'t> FaultParser<'_, 't, '_> {
         let lasts_ns = self.duration(kind);
         self.keys_of_other_kinds(kind);
 
-        let fault = Fault { what: what?, target: target?, when: when?, lasts_ns: lasts_ns? };
+        let fault = Fault { kind: what?, target: target?, trigger: when?, duration_ns: lasts_ns? };
         if let Err(misfit) = fits(&fault, self.scene) {
             let span = self.spans.iter().find(|(key, _)| *key == misfit.key);
             let at = span.map_or_else(|| self.section.at.clone(), |(_, at)| at.clone());
@@ -91,7 +91,7 @@ impl<'t> FaultParser<'_, 't, '_> {
                 self.reader.unknown(&piece, "preset", &names);
                 return None;
             };
-            if let Some(what) = self.section.take(&WHAT) {
+            if let Some(what) = self.section.take(&KIND) {
                 let message = format!("a fault with a preset takes no `{}`", what.key);
                 let label = format!("`{}` is already a `{}`", preset.name, preset.kind().name);
                 self.reader.report(Problem::new(what.key_at, message).label(label));
@@ -99,7 +99,7 @@ impl<'t> FaultParser<'_, 't, '_> {
             }
             self.section.add_defaults(preset.values(), &piece.at);
         }
-        let entry = self.section.require(self.reader, &WHAT)?;
+        let entry = self.section.require(self.reader, &KIND)?;
         let piece = self.reader.string(&entry, "the kind of the fault, such as \"pause\"")?;
         let kind = kinds::named(piece.text);
         if kind.is_none() {
@@ -129,13 +129,13 @@ impl<'t> FaultParser<'_, 't, '_> {
     /// Reads `duration`. Returns `Some(None)` if the fault has none, and `None` after an error.
     fn duration(&mut self, kind: &FaultKindInfo) -> Option<Option<Number>> {
         match kind.end {
-            End::IfWanted(_) => match self.section.take(&LASTS) {
-                Some(entry) => self.number_of(&entry, &LASTS).map(Some),
+            End::Optional(_) => match self.section.take(&DURATION) {
+                Some(entry) => self.number_of(&entry, &DURATION).map(Some),
                 None => Some(None),
             },
-            End::Always(_) => self.number(&keys::LASTS_NEEDED).map(Some),
-            End::ByItself(meaning) => {
-                let Some(entry) = self.section.take(&LASTS) else { return Some(None) };
+            End::Required(_) => self.number(&keys::LASTS_NEEDED).map(Some),
+            End::Automatic(meaning) => {
+                let Some(entry) = self.section.take(&DURATION) else { return Some(None) };
                 let message = format!("{} takes no `{}`", kind.with_article(), entry.key);
                 self.reader.report(Problem::new(entry.key_at, message).label(format!("it ends {meaning}")));
                 None

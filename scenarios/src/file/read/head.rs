@@ -65,7 +65,7 @@ pub(super) fn read<'t>(reader: &mut Reader<'t>, file: &mut Section<'t>) -> Optio
     let title = file.require(reader, &keys::TITLE);
     let mut texts: Vec<Range<usize>> = title.iter().map(|entry| entry.at.clone()).collect();
     let title = title.and_then(|entry| line(reader, &entry));
-    let description = file.require(reader, &keys::STORY);
+    let description = file.require(reader, &keys::DESCRIPTION);
     texts.extend(description.iter().map(|entry| entry.at.clone()));
     let description = description.and_then(|entry| prose(reader, &entry));
 
@@ -73,7 +73,7 @@ pub(super) fn read<'t>(reader: &mut Reader<'t>, file: &mut Section<'t>) -> Optio
         Some(entry) => prose(reader, &entry).map(Some),
         None => Some(None),
     };
-    let variants = match file.take(&keys::ALSO_WITH) {
+    let variants = match file.take(&keys::VARIANTS) {
         Some(entry) => reader.pieces(&entry, "settings such as \"lease=5s\""),
         None => Some(Vec::new()),
     };
@@ -185,7 +185,7 @@ fn list<'t, T: PartialEq>(
 
 /// Returns the workloads whose clients wait for the lock before each job.
 fn default_workloads() -> impl Iterator<Item = &'static WorkloadInfo> {
-    WORKLOADS.iter().filter(|workload| workload.pace == Pace::OneAfterTheOther && !workload.elects_leader())
+    WORKLOADS.iter().filter(|workload| workload.pace == Pace::Sequential && !workload.elects_leader())
 }
 
 /// Checks that every listed lock, workload and fence is in at least one row.
@@ -202,7 +202,7 @@ fn each_has_a_row(
     let before = reader.problems.len();
     let wanted = values(fences);
     let in_table = |lock: &LockInfo, workload: &WorkloadInfo, fence: FenceMode| {
-        workload.can_have(fence) && applies(lock, fence) && wanted.contains(&fence)
+        workload.supports(fence) && applies(lock, fence) && wanted.contains(&fence)
     };
     let mut report_unused = |piece: &Option<Piece<'_>>, label: &str| {
         if let Some(piece) = piece {
@@ -211,7 +211,7 @@ fn each_has_a_row(
         }
     };
     for fence in fences {
-        let has_workload = workloads.iter().any(|workload| workload.value.can_have(fence.value));
+        let has_workload = workloads.iter().any(|workload| workload.value.supports(fence.value));
         let has_row = workloads
             .iter()
             .any(|workload| locks.iter().any(|lock| in_table(lock.value, workload.value, fence.value)));

@@ -129,7 +129,7 @@ fn focused(run: &Rerun, focus: Focus) -> Option<usize> {
 
 /// Says what the clients of a row do, ahead of the story.
 fn introduction(Row { lock, fence, workload }: Row) -> Block {
-    let job = match workload.harm {
+    let job = match workload.anomaly {
         Harm::LostDebits => "read a ledger, and write it back with one more debit".to_owned(),
         Harm::DoubleDebits => format!("and must charge for each {} only once", workload.words.job),
     };
@@ -175,7 +175,7 @@ fn with_and_without_fence(scenario: &Scenario, lock: &LockVerdict<'_>, first_see
     Lineup::of(scenario)?;
     let row = Row { fence: FenceMode::Off, ..lock.rows[0].row };
     let config = scenario.run_config(row, first_seed);
-    if config.misuse().is_some() || config.mistake().is_some() || row.workload.harm != Harm::LostDebits {
+    if config.misuse().is_some() || config.mistake().is_some() || row.workload.anomaly != Harm::LostDebits {
         return None;
     }
     let fence = sound_fences(row.workload).iter().copied().find(|fence| lock.supports(*fence))?;

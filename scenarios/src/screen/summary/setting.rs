@@ -3,7 +3,7 @@
 use fencepost_reports::document::Block;
 use fencepost_reports::numbers::{grouped, with_units};
 
-use crate::definition::fault::strike::can_strike;
+use crate::definition::fault::strike::can_fire;
 use crate::definition::fault::telling::in_words;
 use crate::definition::fault::{Template, is_again};
 use crate::definition::parameters::{Origin, Parameter, Parameters};
@@ -13,7 +13,7 @@ use crate::{Results, RowResult, Scenario};
 /// Returns the scenario's description, with a gap between its paragraphs.
 pub(super) fn story(scenario: &Scenario) -> Vec<Block> {
     let paragraph = |text| [Block::Gap, Block::text(with_units(text))];
-    scenario.story().trim().split("\n\n").flat_map(paragraph).skip(1).collect()
+    scenario.description().trim().split("\n\n").flat_map(paragraph).skip(1).collect()
 }
 
 /// Lists the parameters and faults of each group of locks that shares them.
@@ -66,7 +66,7 @@ fn fault_lines(faults: &[Template], rows: &[&RowResult]) -> Vec<String> {
             all if all == runs => format!("fired in each of {} runs", grouped(runs)),
             some => format!("fired in {} of {} runs", grouped(some), grouped(runs)),
         };
-        let why_inapplicable = rows.iter().find_map(|result| can_strike(fault, result.row).err());
+        let why_inapplicable = rows.iter().find_map(|result| can_fire(fault, result.row).err());
         let exception = why_inapplicable.map(|why| format!(" ({why})")).unwrap_or_default();
         let repeated = match repetitions.len() - 1 {
             0 => String::new(),

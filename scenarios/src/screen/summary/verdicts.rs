@@ -134,7 +134,7 @@ fn efficiency_line(rows: &[&RowResult]) -> Option<Block> {
 fn cost_line(rows: &[&RowResult]) -> Option<String> {
     let has_overhead = |result: &&&RowResult| {
         let [acquiring_ns, _] = result.lock_ns;
-        result.row.workload.pace == Pace::FromAList && acquiring_ns > 0
+        result.row.workload.pace == Pace::Batch && acquiring_ns > 0
     };
     // The row with idempotency keys is preferred, as in `efficiency_line`.
     let row = rows.iter().filter(has_overhead).max_by_key(|row| row.row.fence == FenceMode::Idempotency)?;

@@ -17,7 +17,7 @@ impl Narrator<'_> {
         let text = format!("concludes on its own that it holds {name}");
         let line = self.push_line(entry, self.plot.cast.worker(belief.worker), text).about(Some(belief.hold));
         if let Some(overlap) = overlap {
-            line.note(Emphasis::Turn, overlap).is_overlap = true;
+            line.note(Emphasis::TurningPoint, overlap).is_overlap = true;
         }
     }
 
@@ -82,7 +82,7 @@ impl Narrator<'_> {
         let line = self.push_line(entry, self.plot.cast.worker(check.worker), text).about(Some(check.hold));
         if let Some(over_ns) = over {
             line.note(
-                Emphasis::Turn,
+                Emphasis::TurningPoint,
                 format!("but at the lock service, the {term} ended {} ago", span(over_ns)),
             );
         }
@@ -114,9 +114,9 @@ impl Narrator<'_> {
             return;
         }
         if is_wrong && lost.reason != LossReason::SessionLost {
-            line.note(Emphasis::Turn, "in fact it still holds the lock");
+            line.note(Emphasis::TurningPoint, "in fact it still holds the lock");
         } else if !knew {
-            line.note(Emphasis::Turn, "it did not know until now");
+            line.note(Emphasis::TurningPoint, "it did not know until now");
         }
     }
 
@@ -143,7 +143,7 @@ impl Narrator<'_> {
         if cease.reason == CeaseReason::DeadlinePassed {
             line.action(Action::GaveUp);
             if has_successor && !wrote {
-                line.note(Emphasis::Averted, "it noticed before it wrote, so nothing is lost");
+                line.note(Emphasis::Prevented, "it noticed before it wrote, so nothing is lost");
             }
         }
     }

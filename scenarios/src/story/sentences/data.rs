@@ -264,7 +264,7 @@ impl Narrator<'_> {
             recover.bar.map(|highest| format!(" with highest {}", token(highest))).unwrap_or_default();
         // Each server of a replicated database has its own copy, and two may serve clients in turn.
         let is_replicated = self.plot.design() == Some(Design::Replicated)
-            && self.plot.case.run.is_some_and(|run| run.config.data() != DataPlacement::Elsewhere);
+            && self.plot.case.run.is_some_and(|run| run.config.data() != DataPlacement::Separate);
         let how = match self.plot.case.run {
             _ if is_replicated => "continues from one server's copy",
             // Redis also loses it without a crash, to a flush or an eviction.
@@ -282,14 +282,14 @@ impl Narrator<'_> {
         let gone = fates.filter(|fate| fate.gone.is_some_and(|gone| gone.index == entry.index));
         let gone: Vec<_> = gone.map(|fate| fate.debit.id).collect();
         let actor = self.plot.cast.resource(Some(recover.resource));
-        let line = self.push_line(entry, actor, text).emphasis(Emphasis::Turn);
+        let line = self.push_line(entry, actor, text).emphasis(Emphasis::TurningPoint);
         if !gone.is_empty() {
-            line.note(Emphasis::Turn, format!("the recovered record lacks {}", debits(&gone)));
+            line.note(Emphasis::TurningPoint, format!("the recovered record lacks {}", debits(&gone)));
         }
         if let Some(highest) = forgot {
             let when = instant(highest.time_ns);
             line.note(
-                Emphasis::Turn,
+                Emphasis::TurningPoint,
                 format!("it has forgotten {}, which it saw at {when}", token(highest.token)),
             );
         }

@@ -46,7 +46,7 @@ impl Narrator<'_> {
         }
         let line =
             self.push_line(entry, self.plot.cast.resource(Some(apply.resource)), text).about(apply.hold);
-        line.emphasis(Emphasis::Turn);
+        line.emphasis(Emphasis::TurningPoint);
         if let Some(debit) = debit {
             line.action(Action::Booked { worker: apply.worker, debit });
         }
@@ -134,7 +134,7 @@ impl Narrator<'_> {
             };
             let (Words { job, done, .. }, first) = (self.plot.words(), debits(&[first]));
             let note = format!("{job}\u{a0}{invoice} is {done} a SECOND time, after {first}");
-            anomalies.push((Emphasis::Harm, note));
+            anomalies.push((Emphasis::Anomaly, note));
         }
         // A debit counts as lost only if it is never restored, and was acknowledged or read.
         let (permanent, temporary): (Vec<DebitId>, Vec<DebitId>) =
@@ -154,21 +154,21 @@ impl Narrator<'_> {
                 None => "seen by a read".to_owned(),
             };
             let why = format!("{name}'s read did not include {them}");
-            anomalies.push((Emphasis::Harm, format!("{ids} {is} LOST after being {evidence}: {why}")));
+            anomalies.push((Emphasis::Anomaly, format!("{ids} {is} LOST after being {evidence}: {why}")));
         }
         if !temporary.is_empty() {
             let (ids, is, them) = named(&temporary);
             let why = format!("{name}'s read did not include {them}");
-            anomalies.push((Emphasis::Harm, format!("{ids} {is} overwritten: {why}")));
+            anomalies.push((Emphasis::Anomaly, format!("{ids} {is} overwritten: {why}")));
         }
         if !unobserved.is_empty() {
             let (ids, is, them) = named(&unobserved);
             let note = format!("{ids} {is} overwritten; no client got an acknowledgement for {them}");
-            anomalies.push((Emphasis::Harm, note));
+            anomalies.push((Emphasis::Anomaly, note));
         }
         if !booking.back.is_empty() {
             let (ids, is, _) = named(&booking.back);
-            anomalies.push((Emphasis::Turn, format!("{ids}, which {name} had read, {is} restored")));
+            anomalies.push((Emphasis::TurningPoint, format!("{ids}, which {name} had read, {is} restored")));
         }
         anomalies
     }
@@ -220,9 +220,9 @@ impl Narrator<'_> {
             .push_line(entry, ledger, text)
             .about(refuse.hold)
             .action(Action::Refused)
-            .emphasis(Emphasis::Turn);
+            .emphasis(Emphasis::TurningPoint);
         if let Some(note) = note {
-            line.note(if is_current_holder { Emphasis::Turn } else { Emphasis::Averted }, note);
+            line.note(if is_current_holder { Emphasis::TurningPoint } else { Emphasis::Prevented }, note);
         }
     }
 

@@ -96,12 +96,12 @@ impl Narrator<'_> {
             self.push_line(entry, self.plot.cast.worker(op.worker), text).about(op.hold).action(action);
         if let Some(over_ns) = over {
             line.note(
-                Emphasis::Turn,
+                Emphasis::TurningPoint,
                 format!("it does not know that this {term} ended {} ago", span(over_ns)),
             );
         }
         if let Some(overlap) = overlap {
-            line.note(Emphasis::Turn, overlap).is_overlap = true;
+            line.note(Emphasis::TurningPoint, overlap).is_overlap = true;
         }
         line.key_turn(token_disorder);
     }
@@ -369,12 +369,15 @@ impl Narrator<'_> {
         line.repeat = Some(repeat);
         if matches!(op.f, F::Write | F::Charge) {
             line.note(
-                Emphasis::Turn,
+                Emphasis::TurningPoint,
                 "the outcome is unknown: the request may have been applied, or still may be",
             );
         }
         if is_too_late {
-            line.note(Emphasis::Turn, "too late: the writing task has already passed its lease check");
+            line.note(
+                Emphasis::TurningPoint,
+                "too late: the writing task has already passed its lease check",
+            );
         }
     }
 }

@@ -53,7 +53,7 @@ impl Narrator<'_> {
         }
         line.key_turn(owner.map(|owner| format!("{owner} also owns it: a double grant (split brain)")));
         if !acknowledged && is_endless {
-            line.note(Emphasis::Turn, "the lock has no expiry until a client sets one");
+            line.note(Emphasis::TurningPoint, "the lock has no expiry until a client sets one");
         }
     }
 
@@ -85,7 +85,7 @@ impl Narrator<'_> {
         if is_own {
             line.repeat = Some(Repeat { before, after });
         } else {
-            line.emphasis(Emphasis::Turn);
+            line.emphasis(Emphasis::TurningPoint);
         }
     }
 
@@ -176,7 +176,7 @@ impl Narrator<'_> {
                 .is_some_and(|until_ns| until_ns > entry.time_ns.saturating_add(AT_ONCE_NS));
         let line = self.push_line(entry, self.plot.cast.machine(end.server), text).about(Some(end.hold));
         if is_unusual {
-            line.emphasis(Emphasis::Turn);
+            line.emphasis(Emphasis::TurningPoint);
         }
         if is_shorter_than_believed { line.key_turn(note) } else { line.turn(note) }
     }
@@ -268,7 +268,7 @@ impl Narrator<'_> {
         let text = format!("its clock went back, so {}'s lease is valid again", self.owner_name(&status));
         self.push_line(entry, self.plot.cast.machine(tenure.server), text)
             .about(Some(tenure.hold))
-            .emphasis(Emphasis::Turn);
+            .emphasis(Emphasis::TurningPoint);
     }
 
     /// Reports a change of authority, unless another server also acknowledges the grant.
@@ -284,7 +284,7 @@ impl Narrator<'_> {
         };
         self.push_line(entry, self.plot.cast.machine(authority.server), text)
             .about(Some(authority.hold))
-            .emphasis(Emphasis::Turn);
+            .emphasis(Emphasis::TurningPoint);
     }
 
     /// Reports that the service stops or resumes granting the lock, because of an outage or a lock-delay.

@@ -6,12 +6,12 @@ use fencepost_input::bound::Bound;
 use fencepost_input::key::{Absent, Key, Names, Value as ValueType};
 use fencepost_input::quantity::{INTEGER_MAX, Kind, Span};
 use fencepost_linear::duration::UNITS;
-use fencepost_models::base::aims::NodeCount;
+use fencepost_models::base::fault_targets::NodeCount;
 use fencepost_models::catalogue::{ALIASES, FENCES, LOCKS, WORKLOADS, libraries};
 use fencepost_scenarios::SEEDS_MAX;
 use fencepost_scenarios::definition::expectation::{Contract, Party};
 use fencepost_scenarios::definition::fault::keys::{
-    AFTER, AT, EVENT_KEYS, LASTS, POINT_KEYS, PRESET, TARGET, TIME, WHAT,
+    AFTER, AT, DURATION, EVENT_KEYS, KIND, POINT_KEYS, PRESET, TARGET, TIME,
 };
 use fencepost_scenarios::definition::fault::kinds::{self, CAUSES, FaultKindInfo, SHAPES};
 use fencepost_scenarios::definition::fault::presets;
@@ -47,7 +47,7 @@ fn fields(value: Value) -> Map<String, Value> {
 fn section(keys: &[Key]) -> Map<String, Value> {
     let properties = Map::from_iter(keys.iter().map(|key| (key.name.to_owned(), property(key))));
     let required =
-        Vec::from_iter(keys.iter().filter(|key| key.absent == Absent::Refused).map(|key| key.name));
+        Vec::from_iter(keys.iter().filter(|key| key.absent == Absent::Required).map(|key| key.name));
     let mut section =
         fields(json!({ "type": "object", "properties": properties, "additionalProperties": false }));
     if !required.is_empty() {
@@ -65,7 +65,7 @@ fn property(key: &Key) -> Value {
     });
     let mut description = key.meaning.to_owned();
     match key.absent {
-        Absent::Refused => {}
+        Absent::Required => {}
         Absent::Means(meaning) => description += &format!(" (default: {meaning})"),
         Absent::Default(text) => {
             let read: Map<String, Value> =
@@ -94,7 +94,7 @@ fn value(value: ValueType) -> Value {
         ValueType::Number(bound) => number(bound),
         ValueType::Flag => json!({ "type": "boolean" }),
         ValueType::Target => defined("target"),
-        ValueType::Moment => defined("moment"),
+        ValueType::Trigger => defined("moment"),
         ValueType::Comparison => json!({ "anyOf": [
             { "type": "integer", "minimum": 0 },
             { "type": "string", "pattern": "^\\s*(=|>=?|<=?)?\\s*[0-9]+\\s*$" },
@@ -244,8 +244,8 @@ fn defined(name: &str) -> Value {
 fn fault() -> Value {
     let kind = |kind: &FaultKindInfo| {
         let mut section = section(&kind.keys());
-        section["properties"][WHAT.name]["enum"] = json!([kind.name]);
-        section["properties"][WHAT.name]["description"] = json!(kind.meaning);
+        section["properties"][KIND.name]["enum"] = json!([kind.name]);
+        section["properties"][KIND.name]["description"] = json!(kind.meaning);
         if kind.needs_one {
             section.insert("anyOf".to_owned(), require_any(&kind.own_keys()));
         }
@@ -258,7 +258,7 @@ fn fault() -> Value {
 /// Returns the schema of a preset fault. It allows every kind-specific key, since the kind depends on the preset.
 fn preset() -> Map<String, Value> {
     let optional = |key: &Key| Key { absent: Absent::Means("as in the preset"), ..*key };
-    let mut section = section(&[PRESET, AT, optional(&TARGET), optional(&LASTS)]);
+    let mut section = section(&[PRESET, AT, optional(&TARGET), optional(&DURATION)]);
     for name in kinds::all().flat_map(FaultKindInfo::own_keys).map(|key| key.name) {
         if let Some(properties) = section["properties"].as_object_mut() {
             properties.entry(name).or_insert(json!({}));

@@ -197,8 +197,8 @@ pub fn ns(duration: Duration) -> i64 {
     duration.as_nanos() as i64
 }
 
-pub fn fault(what: FaultKind, target: Target, when: Trigger, lasts: Option<Duration>) -> Fault {
-    Fault { what, target, when, lasts_ns: lasts.map(ns) }
+pub fn fault(kind: FaultKind, target: Target, trigger: Trigger, lasts: Option<Duration>) -> Fault {
+    Fault { kind, target, trigger, duration_ns: lasts.map(ns) }
 }
 
 pub fn pause() -> FaultKind {

@@ -92,6 +92,7 @@ fn whens() -> impl Strategy<Value = Trigger> {
 pub fn schedules(kinds: Vec<FaultKind<Range<i64>>>, most: usize) -> impl Strategy<Value = Vec<Fault>> {
     let lasts = proptest::option::weighted(0.9, (0..1_500u64).prop_map(|time| ns(ms(time))));
     let fault = (whats(kinds), targets(), whens(), lasts);
-    let fault = fault.prop_map(|(what, target, when, lasts_ns)| Fault { what, target, when, lasts_ns });
+    let fault =
+        fault.prop_map(|(kind, target, trigger, duration_ns)| Fault { kind, target, trigger, duration_ns });
     proptest::collection::vec(fault, 0..=most)
 }

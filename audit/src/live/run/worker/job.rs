@@ -21,7 +21,7 @@ impl Worker<'_> {
         let read = match self.read(held)? {
             // The invoice has already been charged.
             Some(Response::Charged(charged)) if !charged.debits.is_empty() => return Ok(Attempt::Done),
-            None | Some(Response::Refused(_)) => return Ok(Attempt::Retry),
+            None | Some(Response::Rejected(_)) => return Ok(Attempt::Retry),
             Some(read) => read,
         };
         self.record(Event::Begin(Begin { worker: self.id(), job: held.job, hold: Some(held.hold) }))?;
@@ -37,7 +37,7 @@ impl Worker<'_> {
         self.has_written = true;
         Ok(match self.write(held, &read)? {
             None => Attempt::Unknown,
-            Some(Response::Done | Response::Refused(RefuseReason::DuplicateKey)) => Attempt::Done,
+            Some(Response::Done | Response::Rejected(RefuseReason::DuplicateKey)) => Attempt::Done,
             // A refused write had no effect, so the job can be repeated.
             Some(_) => {
                 self.has_written = false;
@@ -90,7 +90,7 @@ impl Worker<'_> {
                 let charge = Charge { base_version: Some(charged.version), debit };
                 (F::Charge, Value::Charge(charge.clone()), Request::Charge { token, serial: 0, charge, key })
             }
-            Response::Done | Response::Refused(_) => unreachable!("a successful read returns data"),
+            Response::Done | Response::Rejected(_) => unreachable!("a successful read returns data"),
         };
         self.request(
             held,
@@ -109,14 +109,14 @@ impl Worker<'_> {
         let op = Op { value: None, ..op };
         self.record(match response.clone() {
             None => Event::Info(Op { error: Some("timed out".to_owned()), ..op }),
-            Some(Response::Refused(_)) => {
+            Some(Response::Rejected(_)) => {
                 Event::Fail(Op { error: Some("rejected by the fence".to_owned()), ..op })
             }
             Some(Response::Record(record)) => Event::Ok(Op { value: Some(Value::Record(record)), ..op }),
             Some(Response::Charged(charged)) => Event::Ok(Op { value: Some(Value::Charged(charged)), ..op }),
             Some(Response::Done) => Event::Ok(op),
         })?;
-        if response == Some(Response::Refused(RefuseReason::StaleToken)) {
+        if response == Some(Response::Rejected(RefuseReason::StaleToken)) {
             self.record(Event::Lost(Lost {
                 worker: self.id(),
                 lock: LOCK,

@@ -56,12 +56,18 @@ impl Session {
     pub(super) fn new(
         node: &Node,
         endpoints: &Rc<Endpoints<Request, Response>>,
-        index: Index,
+        token_source: Index,
         config: &RunConfig,
     ) -> Rc<Self> {
         let (ttl, lock_delay) = (session_ttl(config.lease), lock_delay(config));
-        let checked = check_fails_after(config).map(|_| node.id().0);
-        let entry = catalog::Session { ttl, lock_delay, deletes: index == Index::Lock, index, checked };
+        let health_check = check_fails_after(config).map(|_| node.id().0);
+        let entry = catalog::Session {
+            ttl,
+            lock_delay,
+            deletes: token_source == Index::Lock,
+            token_source,
+            health_check,
+        };
         Rc::new(Session { node: node.clone(), endpoints: endpoints.clone(), entry, open: Cell::default() })
     }
 

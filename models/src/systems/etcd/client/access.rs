@@ -17,8 +17,7 @@ use crate::systems::etcd::store::KeyValue;
 #[derive(Clone, Debug)]
 pub enum EtcdWay {
     /// The ledger is outside etcd.
-    #[doc(alias = "External")]
-    Own,
+    External,
     /// `IsOwner` is a condition of each transaction.
     Guarded(Guard),
 }

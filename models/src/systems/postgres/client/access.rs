@@ -63,7 +63,7 @@ impl ResourceAccess for PostgresWay {
         }
     }
 
-    fn counts_at_release(&self) -> bool {
+    fn commits_on_release(&self) -> bool {
         matches!(self.0, Route::Session { is_transaction: true, .. })
     }
 }

@@ -149,10 +149,10 @@ impl KeptLock {
         let link = Rc::new(Link::new(node, endpoint, config.timeout));
         let in_session = || Route::Session { link: link.clone(), is_transaction: steps.commits() };
         let route = match config.lock.data {
-            DataPlacement::Elsewhere => Route::Own,
+            DataPlacement::Separate => Route::Own,
             // These use the lock's session, but can commit without the lock.
-            DataPlacement::Beside if !steps.after.is_empty() || steps.ignores_timeout => in_session(),
-            DataPlacement::Beside => Route::Pool(Rc::new(Link::new(node, endpoint, config.timeout))),
+            DataPlacement::Colocated if !steps.after.is_empty() || steps.ignores_timeout => in_session(),
+            DataPlacement::Colocated => Route::Pool(Rc::new(Link::new(node, endpoint, config.timeout))),
             DataPlacement::WithLock => in_session(),
         };
         KeptLock {
@@ -172,7 +172,7 @@ impl KeptLock {
 
     /// Adapts the client to PgBouncer, to which it has a single connection.
     pub(super) fn pooled(mut self, config: &RunConfig) -> Self {
-        if config.lock.data == DataPlacement::Beside {
+        if config.lock.data == DataPlacement::Colocated {
             self.access = PostgresWay(Route::Session { link: self.link.clone(), is_transaction: false });
         }
         if !self.steps.commits() && config.settings.choice(&POOL_MODE) == "transaction" {
@@ -189,7 +189,7 @@ impl KeptLock {
         let header = context.header();
         let grant = |sent_ns, decided_by| {
             self.has_acquired.set(true);
-            Ok(Some(Grant { token: None, sent_ns, attempts: 1, decided_by, way: self.access.clone() }))
+            Ok(Some(Grant { token: None, sent_ns, attempts: 1, decided_by, access: self.access.clone() }))
         };
         let response = self.request_lock(&header, waits).await;
         let timed_out = NoReply::Error(self.timeout_message);
@@ -246,7 +246,7 @@ impl KeptLock {
 }
 
 impl Lock for KeptLock {
-    type Way = PostgresWay;
+    type Access = PostgresWay;
 
     fn for_lock(&self, lock: LockId) -> Self {
         KeptLock { key: key(lock), ..self.clone() }

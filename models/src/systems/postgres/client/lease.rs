@@ -285,7 +285,7 @@ impl LeaseLock {
 }
 
 impl Lock for LeaseLock {
-    type Way = PostgresWay;
+    type Access = PostgresWay;
 
     fn for_lock(&self, lock: LockId) -> Self {
         LeaseLock { key: key(lock), ..self.clone() }
@@ -317,8 +317,8 @@ impl Lock for LeaseLock {
                 }
                 None => Route::Own,
             };
-            let way = PostgresWay(route);
-            Grant { token: Some(token), sent_ns, attempts: 1, decided_by: Decider::Client, way }
+            let access = PostgresWay(route);
+            Grant { token: Some(token), sent_ns, attempts: 1, decided_by: Decider::Client, access }
         }))
     }
 

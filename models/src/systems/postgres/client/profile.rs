@@ -25,8 +25,8 @@ pub(crate) fn profile(lock: &LockInfo) -> Profile {
     };
     let with_patroni = match lock.data {
         _ if lifetime.has_lease() => "postgres-patroni-lease",
-        DataPlacement::Elsewhere => "postgres-patroni-advisory",
-        DataPlacement::Beside | DataPlacement::WithLock => "postgres-patroni-for-update",
+        DataPlacement::Separate => "postgres-patroni-advisory",
+        DataPlacement::Colocated | DataPlacement::WithLock => "postgres-patroni-for-update",
     };
     let has_async_replicas = *lock.family == replicated::FAMILY;
     let shares_owner = matches!(algorithm(lock), Algorithm::Lease(LeaseVariant::HostName));

@@ -16,15 +16,15 @@ pub(super) enum Algorithm {
 }
 
 use Algorithm::{Kept, Lease, Pooled};
-use DataPlacement::{Beside, Elsewhere, WithLock};
+use DataPlacement::{Colocated, Separate, WithLock};
 use LockKind::{
     Row, Session, SessionAroundTransaction, SessionRolledBack, Transaction, TransactionRolledBack,
 };
 
 const VARIANTS: &[(LockInfo, Algorithm)] = &[
     kept("postgres-for-update", "SELECT … FOR UPDATE; writes in the same transaction", Row, WithLock),
-    kept("postgres-for-update-pool", "SELECT … FOR UPDATE; writes on another connection", Row, Beside),
-    kept("postgres-for-update-elsewhere", "SELECT … FOR UPDATE; data outside the database", Row, Elsewhere),
+    kept("postgres-for-update-pool", "SELECT … FOR UPDATE; writes on another connection", Row, Colocated),
+    kept("postgres-for-update-elsewhere", "SELECT … FOR UPDATE; data outside the database", Row, Separate),
     kept(
         "postgres-advisory-xact",
         "transaction advisory lock; writes in the same transaction",
@@ -35,21 +35,21 @@ const VARIANTS: &[(LockInfo, Algorithm)] = &[
         "postgres-advisory-xact-pool",
         "transaction advisory lock; writes on another connection",
         Transaction,
-        Beside,
+        Colocated,
     ),
     kept(
         "postgres-advisory-xact-elsewhere",
         "transaction advisory lock; data outside the database",
         Transaction,
-        Elsewhere,
+        Separate,
     ),
     kept("postgres-advisory", "session advisory lock; writes in the same session", Session, WithLock),
-    kept("postgres-advisory-pool", "session advisory lock; writes on another connection", Session, Beside),
+    kept("postgres-advisory-pool", "session advisory lock; writes on another connection", Session, Colocated),
     kept(
         "postgres-advisory-elsewhere",
         "session advisory lock; data outside the database",
         Session,
-        Elsewhere,
+        Separate,
     ),
     unchecked(
         "postgres-advisory-unchecked",
@@ -59,13 +59,13 @@ const VARIANTS: &[(LockInfo, Algorithm)] = &[
         "postgres-advisory-early-unlock",
         "session advisory lock, released before the write commits",
         SessionAroundTransaction,
-        Beside,
+        Colocated,
     ),
     pooled(
         "postgres-advisory-pgbouncer",
         "session advisory lock through PgBouncer transaction pooling",
         Session,
-        Beside,
+        Colocated,
     ),
     pooled(
         "postgres-advisory-xact-pgbouncer",
@@ -73,7 +73,7 @@ const VARIANTS: &[(LockInfo, Algorithm)] = &[
         Transaction,
         WithLock,
     ),
-    lease("postgres-lease", "lease row with an owner and an expiry time", LeaseVariant::Careful, Elsewhere),
+    lease("postgres-lease", "lease row with an owner and an expiry time", LeaseVariant::Careful, Separate),
     lease(
         "postgres-lease-here",
         "lease row beside the data; each write checks the owner FOR SHARE",
@@ -85,31 +85,31 @@ const VARIANTS: &[(LockInfo, Algorithm)] = &[
         "postgres-lease-now",
         "lease row timed from the transaction start: now()",
         LeaseVariant::Now,
-        Elsewhere,
+        Separate,
     ),
     lease(
         "postgres-lease-client-clock",
         "lease row timed on the clients' clocks",
         LeaseVariant::ClientClock,
-        Elsewhere,
+        Separate,
     ),
     lease(
         "postgres-lease-renews-any",
         "lease row; renews without an owner check",
         LeaseVariant::RenewsAny,
-        Elsewhere,
+        Separate,
     ),
     lease(
         "postgres-lease-releases-any",
         "lease row; releases without an owner check",
         LeaseVariant::ReleasesAny,
-        Elsewhere,
+        Separate,
     ),
     lease(
         "postgres-lease-hostname",
         "lease row whose owner is a hostname that all clients share",
         LeaseVariant::HostName,
-        Elsewhere,
+        Separate,
     ),
     replicated(kept(
         "postgres-patroni-for-update",
@@ -121,25 +121,25 @@ const VARIANTS: &[(LockInfo, Algorithm)] = &[
         "postgres-patroni-advisory",
         "session advisory lock with Patroni failover; external data",
         Session,
-        Elsewhere,
+        Separate,
     )),
     replicated(lease(
         "postgres-patroni-lease",
         "lease row with Patroni failover",
         LeaseVariant::Careful,
-        Elsewhere,
+        Separate,
     )),
     replicated(lease(
         "postgres-patroni-lease-timeline",
         "lease row with Patroni failover; tokens start with the timeline ID",
         LeaseVariant::CarefulWithTimeline,
-        Elsewhere,
+        Separate,
     )),
     lease(
         "postgres-lease-by-id",
         "finds an expired lease row, then updates it without rechecking",
         LeaseVariant::TakesById,
-        Elsewhere,
+        Separate,
     ),
     reads_first("postgres-lease-reads-first", "lease row; reads the data only before acquiring"),
     kept(
@@ -152,7 +152,7 @@ const VARIANTS: &[(LockInfo, Algorithm)] = &[
         "postgres-advisory-xact-rollback",
         "transaction advisory lock; the job rolls back that transaction, and goes on",
         TransactionRolledBack,
-        Elsewhere,
+        Separate,
     ),
     never_ends("postgres-flag", "lock row with an owner but no expiry; only a release frees it"),
 ];
@@ -163,8 +163,8 @@ const fn kept(
     kind: LockKind,
     data: DataPlacement,
 ) -> (LockInfo, Algorithm) {
-    let (tokens, check, renews, slip) = (false, CheckDepth::BeforeWrite, false, None);
-    (LockInfo { name, family: &FAMILY, summary, tokens, check, renews, slip, data }, Kept(kind))
+    let (tokens, check, renews, misuse) = (false, CheckDepth::BeforeWrite, false, None);
+    (LockInfo { name, family: &FAMILY, summary, tokens, check, renews, misuse, data }, Kept(kind))
 }
 
 const fn lease(
@@ -173,8 +173,8 @@ const fn lease(
     variant: LeaseVariant,
     data: DataPlacement,
 ) -> (LockInfo, Algorithm) {
-    let (tokens, check, renews, slip) = (true, CheckDepth::BeforeWrite, true, None);
-    (LockInfo { name, family: &FAMILY, summary, tokens, check, renews, slip, data }, Lease(variant))
+    let (tokens, check, renews, misuse) = (true, CheckDepth::BeforeWrite, true, None);
+    (LockInfo { name, family: &FAMILY, summary, tokens, check, renews, misuse, data }, Lease(variant))
 }
 
 /// Moves a variant to the Patroni family.
@@ -193,22 +193,22 @@ const fn pooled(
 }
 
 const fn unchecked(name: &'static str, summary: &'static str) -> (LockInfo, Algorithm) {
-    let (info, algorithm) = kept(name, summary, Session, Elsewhere);
+    let (info, algorithm) = kept(name, summary, Session, Separate);
     (LockInfo { check: CheckDepth::None, ..info }, algorithm)
 }
 
 const fn never_renews(name: &'static str, summary: &'static str) -> (LockInfo, Algorithm) {
-    let (info, algorithm) = lease(name, summary, LeaseVariant::Careful, Elsewhere);
+    let (info, algorithm) = lease(name, summary, LeaseVariant::Careful, Separate);
     (LockInfo { check: CheckDepth::None, renews: false, ..info }, algorithm)
 }
 
 const fn reads_first(name: &'static str, summary: &'static str) -> (LockInfo, Algorithm) {
-    let (info, algorithm) = lease(name, summary, LeaseVariant::Careful, Elsewhere);
-    (LockInfo { slip: Some(ClientMisuse::ReadsFirst), ..info }, algorithm)
+    let (info, algorithm) = lease(name, summary, LeaseVariant::Careful, Separate);
+    (LockInfo { misuse: Some(ClientMisuse::ReadsFirst), ..info }, algorithm)
 }
 
 const fn never_ends(name: &'static str, summary: &'static str) -> (LockInfo, Algorithm) {
-    let (info, algorithm) = lease(name, summary, LeaseVariant::NeverEnds, Elsewhere);
+    let (info, algorithm) = lease(name, summary, LeaseVariant::NeverEnds, Separate);
     (LockInfo { check: CheckDepth::None, renews: false, ..info }, algorithm)
 }
 

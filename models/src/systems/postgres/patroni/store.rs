@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use fencepost_sim::{Connection, Label, Message, Node, NodeId};
 
-use crate::base::aims::EVERYBODY;
+use crate::base::fault_targets::ALL_NODES;
 use crate::base::signal::Signal;
 
 pub(super) const STORE: &str = "store";
@@ -87,7 +87,7 @@ impl Keys {
 
 /// Runs the store process.
 pub(in crate::systems::postgres) async fn serve(node: Node, keys: Rc<Keys>) {
-    node.enter_role(EVERYBODY.name);
+    node.enter_role(ALL_NODES.name);
     let listener = node.listen::<Request, State>(STORE);
     let (of_timer, expiring) = (node.clone(), keys.clone());
     node.spawn(async move { expiring.expire(&of_timer).await });

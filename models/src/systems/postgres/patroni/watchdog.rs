@@ -8,7 +8,7 @@ use std::time::Duration;
 use fencepost_sim::{Incoming, Label, Message, Node};
 use futures_util::future::{Either, select};
 
-use crate::base::aims::EVERYBODY;
+use crate::base::fault_targets::ALL_NODES;
 
 pub(super) const WATCHDOG: &str = "watchdog";
 
@@ -36,7 +36,7 @@ impl Message for Ack {}
 
 /// Runs the watchdog, which stands in for a kernel timer. `within` is its timeout if it starts armed.
 pub(in crate::systems::postgres) async fn guard(node: Node, mut within: Option<Duration>) {
-    node.enter_role(EVERYBODY.name);
+    node.enter_role(ALL_NODES.name);
     let inbox = node.bind::<Keepalive, Ack>(WATCHDOG).ignoring_endings();
     loop {
         let received = match within {

@@ -21,8 +21,7 @@ pub enum AnyRedisLock {
     /// The client from the Redis documentation.
     Documented(RedisLock),
     /// The documented client with one deviation.
-    #[doc(alias = "deviating")]
-    Departing(DepartingLock),
+    Deviating(DepartingLock),
     /// `SETNX`, then `EXPIRE`.
     Setnx(SetnxLock),
     /// A lock that stores its deadline as the value.
@@ -39,7 +38,7 @@ impl AnyRedisLock {
             Algorithm::Departs(departure) => {
                 let reads_token = config.variation() == Some(Variation::ReadsToken);
                 let departure = if reads_token { Departure::TokenGet } else { departure };
-                AnyRedisLock::Departing(DepartingLock::new(documented, departure, config.timeout))
+                AnyRedisLock::Deviating(DepartingLock::new(documented, departure, config.timeout))
             }
             Algorithm::Setnx { repairs } => AnyRedisLock::Setnx(SetnxLock::new(documented, repairs)),
             Algorithm::Getset { recognises } => AnyRedisLock::Getset(GetsetLock::new(documented, recognises)),
@@ -53,7 +52,7 @@ macro_rules! with {
     ($any:expr, $lock:ident => $do:expr) => {
         match $any {
             AnyRedisLock::Documented($lock) => $do,
-            AnyRedisLock::Departing($lock) => $do,
+            AnyRedisLock::Deviating($lock) => $do,
             AnyRedisLock::Setnx($lock) => $do,
             AnyRedisLock::Getset($lock) => $do,
             AnyRedisLock::Reentrant($lock) => $do,
@@ -62,12 +61,12 @@ macro_rules! with {
 }
 
 impl Lock for AnyRedisLock {
-    type Way = OwnConnection;
+    type Access = OwnConnection;
 
     fn for_lock(&self, lock: LockId) -> Self {
         match self {
             AnyRedisLock::Documented(client) => AnyRedisLock::Documented(client.for_lock(lock)),
-            AnyRedisLock::Departing(client) => AnyRedisLock::Departing(client.for_lock(lock)),
+            AnyRedisLock::Deviating(client) => AnyRedisLock::Deviating(client.for_lock(lock)),
             AnyRedisLock::Setnx(client) => AnyRedisLock::Setnx(client.for_lock(lock)),
             AnyRedisLock::Getset(client) => AnyRedisLock::Getset(client.for_lock(lock)),
             AnyRedisLock::Reentrant(client) => AnyRedisLock::Reentrant(client.for_lock(lock)),

@@ -44,7 +44,7 @@ pub(super) trait PollingLock: Sized + 'static {
 }
 
 impl<Client: PollingLock> Lock for Client {
-    type Way = OwnConnection;
+    type Access = OwnConnection;
 
     fn for_lock(&self, lock: LockId) -> Self {
         self.with(self.documented().for_lock(lock))
@@ -118,7 +118,7 @@ impl RedisLock {
 
 /// Builds a grant that the server has confirmed.
 pub(super) fn granted(token: Option<u64>, sent_ns: u64) -> Grant<OwnConnection> {
-    Grant { token, sent_ns, attempts: 1, decided_by: Decider::Server, way: OwnConnection }
+    Grant { token, sent_ns, attempts: 1, decided_by: Decider::Server, access: OwnConnection }
 }
 
 /// Spawns an orphaned watchdog that renews the lock until ownership is lost, even if no worker uses it.

@@ -51,7 +51,7 @@ impl PollingLock for ReentrantLock {
     }
 
     async fn attempt(&self, context: &RequestContext) -> Result<Option<Grant<OwnConnection>>, NoReply> {
-        let enter = || self.documented.take(context, self.script(context, Reentrance::Enter));
+        let enter = || self.documented.take(context, self.script(context, Reentrance::Acquire));
         let mut outcome = enter().await;
         for _ in 0..RETRIES {
             if outcome.is_err() {
@@ -69,12 +69,12 @@ impl PollingLock for ReentrantLock {
 
     async fn renew(&self, context: &RequestContext) -> Result<Renewed, NoReply> {
         let Replied { reply, sent_ns } =
-            self.documented.extend(context, self.script(context, Reentrance::Stay)).await?;
+            self.documented.extend(context, self.script(context, Reentrance::Renew)).await?;
         Ok(if reply == Reply::Integer(1) { Renewed::Extended { sent_ns } } else { Renewed::NotOwner })
     }
 
     async fn release(&self, context: &RequestContext) -> Result<bool, NoReply> {
-        let reply = self.documented.send(context, self.script(context, Reentrance::Leave)).await?.reply;
+        let reply = self.documented.send(context, self.script(context, Reentrance::Release)).await?.reply;
         if reply == Reply::Integer(0) {
             // The hold count is still positive, so the library keeps renewing.
             renew_forever(&self.documented.node, self.clone(), context.clone());

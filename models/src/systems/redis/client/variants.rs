@@ -158,8 +158,8 @@ impl Variant {
         Variant { requests, ..self }
     }
 
-    const fn slips(mut self, slip: ClientMisuse) -> Self {
-        self.info.slip = Some(slip);
+    const fn slips(mut self, misuse: ClientMisuse) -> Self {
+        self.info.misuse = Some(misuse);
         self
     }
 }

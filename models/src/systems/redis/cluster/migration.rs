@@ -15,7 +15,7 @@ use super::bus::Kind;
 use super::conf::SlotState;
 use super::process::Process;
 use super::{FAULT_TARGETS, Layout};
-use crate::base::aims::PRIMARY;
+use crate::base::fault_targets::PRIMARY;
 use crate::base::rpc::{Replied, Rpc};
 use crate::base::setting::Setting;
 use crate::base::signal::Signal;
@@ -120,7 +120,7 @@ impl Message for Request {
 impl Message for Response {}
 
 async fn call(node: &Node, to: NodeId, request: Request, timeout: Duration) -> Response {
-    let replied = Rpc::new(node, to, SERVICE, timeout).idly().call(request).await;
+    let replied = Rpc::new(node, to, SERVICE, timeout).background().call(request).await;
     replied.map_or(Response::Error, |Replied { reply, .. }| reply)
 }
 
@@ -184,7 +184,7 @@ impl Process {
         let response = call(&self.node, target, restore, TIMEOUT).await;
         self.state.borrow_mut().is_moving_key = false;
         if response == Response::Done && !server.is_read_only.get() {
-            server.transfer(Change::Deleted { key, value, why: Deletion::Unconditional });
+            server.transfer(Change::Deleted { key, value, cause: Deletion::Unconditional });
         }
         response
     }

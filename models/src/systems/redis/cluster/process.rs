@@ -10,7 +10,7 @@ use super::bus::{BUS, Kind, Peer};
 use super::conf::{self, Conf, SlotState};
 use super::election::Election;
 use super::{Config, Layout, SHARD};
-use crate::base::aims::{PRIMARY, SERVERS};
+use crate::base::fault_targets::{PRIMARY, SERVERS};
 use crate::base::signal::Signal;
 use crate::recording::authority::Authority;
 use crate::recording::notes::Note;

@@ -15,7 +15,7 @@ use fencepost_sim::{Node, NodeId, World};
 use futures_util::future::join_all;
 
 use super::Platform;
-use crate::base::aims::EVERYBODY;
+use crate::base::fault_targets::ALL_NODES;
 use crate::base::rpc::{Replied, Rpc};
 use crate::base::setting::{Setting, Settings};
 use crate::recording::inspection::ServerState;
@@ -76,13 +76,13 @@ async fn supervise(
     [detection, promotion, dns_delay]: [Duration; 3],
     replacement: Option<Duration>,
 ) {
-    node.enter_role(EVERYBODY.name);
+    node.enter_role(ALL_NODES.name);
     node.expose(&platform, |platform, state: &mut ServerState| {
         state.role =
             Some(if platform.dns.get() == platform.primary.get() { "monitoring" } else { "failing over" });
     });
     let links = Vec::from_iter(
-        servers.iter().map(|server| (*server, Rpc::new(&node, *server, ADMINISTRATION, CHECK).idly())),
+        servers.iter().map(|server| (*server, Rpc::new(&node, *server, ADMINISTRATION, CHECK).background())),
     );
     let lull = Lull::of(&node);
     let (mut seen_ns, mut published) = (lull.monotonic_ns(&node), platform.dns.get());

@@ -66,7 +66,7 @@ impl Rdb {
 
     pub(super) fn feed(&self, changes: &[Change]) {
         let by_itself = |change: &&Change| {
-            matches!(change, Change::Deleted { why: Deletion::Expired | Deletion::Evicted, .. })
+            matches!(change, Change::Deleted { cause: Deletion::Expired | Deletion::Evicted, .. })
         };
         let by_clients = changes.iter().filter(|change| !by_itself(change)).count() as u64;
         self.state.dirty.set(self.state.dirty.get() + by_clients);

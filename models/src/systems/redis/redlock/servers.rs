@@ -7,8 +7,7 @@ use fencepost_checker::history::{self, LockId, TokenOrigin};
 use fencepost_sim::{FaultEvent, Node, World};
 
 use super::Redlock;
-use crate::base::aims::PRIMARY;
-use crate::base::aims::{FaultTargets, NodeCount, NodeInfo, Point, SERVERS};
+use crate::base::fault_targets::{FaultTargets, NodeCount, NodeInfo, PRIMARY, Point, SERVERS};
 use crate::base::setting::{Setting, settings};
 use crate::client::lock::{Family, Service};
 use crate::harness::advice::{ANY, Advice};
@@ -28,11 +27,11 @@ use crate::systems::redis::{COMMAND, declaration};
 
 pub(super) const FAMILY: Family = Family {
     name: "redlock",
-    aims: &FaultTargets {
+    fault_targets: &FaultTargets {
         nodes: &[NodeInfo {
             name: "redis",
-            count: NodeCount::These(5),
-            meaning: "an independent lock server",
+            count: NodeCount::Fixed(5),
+            description: "an independent lock server",
             has_disk: true,
         }],
         all: Some(SERVERS),
@@ -41,8 +40,8 @@ pub(super) const FAMILY: Family = Family {
             COMMAND,
             Point {
                 name: "second-look",
-                meaning: "after a Redlock client collects the responses, before it rereads its clock",
-                by: "waiter",
+                description: "after a Redlock client collects the responses, before it rereads its clock",
+                role: "waiter",
             },
         ],
         events: &[],

@@ -166,7 +166,7 @@ impl ClientCnxn {
         self.xid.set(xid);
         self.last_sent_ns.set(self.config.node.monotonic_ns());
         let (connection, last_seen) = (self.connection.get(), self.last_seen.get());
-        socket.send(header.before(Packet { connection, xid, last_seen, request }));
+        socket.send(header.with_request(Packet { connection, xid, last_seen, request }));
         xid
     }
 

@@ -1,7 +1,7 @@
 //! The clock faults in the table of fault kinds: their names, keys and descriptions. `sim` implements them.
 
 use fencepost_input::bound::Bound;
-use fencepost_input::key::Absent::{Default, Refused};
+use fencepost_input::key::Absent::{Default, Required};
 use fencepost_input::key::{Key, number};
 use fencepost_input::quantity::{DURATION_MAX, Kind, MS, Span};
 use fencepost_sim::fault::FaultKind;
@@ -20,8 +20,12 @@ const fn rate(key: &'static str) -> Bound {
     integer(key, -999_999, 1_000_000)
 }
 
-const STEP: Key =
-    number(signed_duration("by", DURATION_MAX), Refused, "the step size; negative steps go back", "\"-31s\"");
+const STEP: Key = number(
+    signed_duration("by", DURATION_MAX),
+    Required,
+    "the step size; negative steps go back",
+    "\"-31s\"",
+);
 const WALL_PPM: Key = number(
     rate("wall_ppm"),
     Default("0"),
@@ -31,12 +35,12 @@ const WALL_PPM: Key = number(
 const MONOTONIC_PPM: Key =
     number(rate("monotonic_ppm"), Default("0"), "monotonic clock drift, in parts per million", "-20000");
 const TO_PPM: Key =
-    number(rate("to_ppm"), Refused, "the final drift of both clocks, in parts per million", "50000");
-const OVER: Key = number(duration("over", MS), Refused, "the time to reach the final drift", "\"1min\"");
+    number(rate("to_ppm"), Required, "the final drift of both clocks, in parts per million", "50000");
+const OVER: Key = number(duration("over", MS), Required, "the time to reach the final drift", "\"1min\"");
 // At the lowest rate, slewing by an hour already outlasts any run.
 const SLEW: Key = number(
     signed_duration("by", HOUR),
-    Refused,
+    Required,
     "the total correction; a negative one slows the clock",
     "\"-300ms\"",
 );
@@ -48,61 +52,61 @@ const AT_PPM: Key = number(
 );
 const FLICKER: Key = number(
     signed_duration("by", DURATION_MAX),
-    Refused,
+    Required,
     "the step size; every second step reverts the previous one",
     "\"5s\"",
 );
-const EVERY: Key = number(duration("every", MS), Refused, "the interval between steps", "\"100ms\"");
+const EVERY: Key = number(duration("every", MS), Required, "the interval between steps", "\"100ms\"");
 
 pub(super) static KINDS: &[FaultKindInfo] = &[
     FaultKindInfo {
         name: "clock-step",
-        what: FaultKind::ClockStep { by_ns: STEP },
+        kind: FaultKind::ClockStep { by_ns: STEP },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
         meaning: "steps a wall clock by `by`, forward or back",
-        end: End::IfWanted("the step is reverted"),
-        said: "clock-step of {target} by {by}",
+        end: End::Optional("the step is reverted"),
+        template: "clock-step of {target} by {by}",
     },
     FaultKindInfo {
         name: "clock-rate",
-        what: FaultKind::ClockRate { wall_ppm: WALL_PPM, monotonic_ppm: MONOTONIC_PPM },
+        kind: FaultKind::ClockRate { wall_ppm: WALL_PPM, monotonic_ppm: MONOTONIC_PPM },
         words: &[],
         needs_one: true,
         needs: Needs::ANode,
         meaning: "makes a node's clocks drift by `wall_ppm` and `monotonic_ppm`",
-        end: End::IfWanted("the rates are restored; the accumulated offset remains"),
-        said: "clock-rate of {target} by {wall_ppm} ppm (wall) and {monotonic_ppm} ppm (monotonic)",
+        end: End::Optional("the rates are restored; the accumulated offset remains"),
+        template: "clock-rate of {target} by {wall_ppm} ppm (wall) and {monotonic_ppm} ppm (monotonic)",
     },
     FaultKindInfo {
         name: "clock-ramp",
-        what: FaultKind::ClockRamp { to_ppm: TO_PPM, over_ns: OVER },
+        kind: FaultKind::ClockRamp { to_ppm: TO_PPM, over_ns: OVER },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
         meaning: "raises a node's clock drift to `to_ppm` in ten equal steps",
-        end: End::IfWanted("the rates are restored; the accumulated offset remains"),
-        said: "clock-ramp of {target} to {to_ppm} ppm over {over}",
+        end: End::Optional("the rates are restored; the accumulated offset remains"),
+        template: "clock-ramp of {target} to {to_ppm} ppm over {over}",
     },
     FaultKindInfo {
         name: "clock-slew",
-        what: FaultKind::ClockSlew { by_ns: SLEW, at_ppm: AT_PPM },
+        kind: FaultKind::ClockSlew { by_ns: SLEW, at_ppm: AT_PPM },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
         meaning: "corrects a wall clock gradually: it runs fast or slow until it has moved by `by`",
-        end: End::ByItself("automatically, once the correction is complete"),
-        said: "clock-slew of {target} by {by}",
+        end: End::Automatic("automatically, once the correction is complete"),
+        template: "clock-slew of {target} by {by}",
     },
     FaultKindInfo {
         name: "clock-strobe",
-        what: FaultKind::ClockStrobe { by_ns: FLICKER, every_ns: EVERY },
+        kind: FaultKind::ClockStrobe { by_ns: FLICKER, every_ns: EVERY },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
         meaning: "repeatedly steps a wall clock by `by` and back",
-        end: End::Always("the clock returns to its original offset"),
-        said: "clock-strobe of {target} by {by} every {every}",
+        end: End::Required("the clock returns to its original offset"),
+        template: "clock-strobe of {target} by {by} every {every}",
     },
 ];

@@ -1,6 +1,6 @@
 //! The network faults in the table of fault kinds: their names, keys and descriptions. `sim` implements them.
 
-use fencepost_input::key::Absent::{Default, Refused};
+use fencepost_input::key::Absent::{Default, Required};
 use fencepost_input::key::{Key, Names, Value, key, number};
 use fencepost_input::quantity::MS;
 use fencepost_sim::fault::{FaultKind, Shape};
@@ -11,7 +11,7 @@ use crate::definition::fault::keys::{count, duration};
 pub(crate) const TO: Key = key(
     "to",
     Value::Target,
-    Refused,
+    Required,
     "the other end of the connection: a node, a role, or a subset of a role",
     "\"ledger\"",
 );
@@ -21,104 +21,104 @@ pub(crate) const SHAPE: Key =
     word("shape", Value::Name(Names::Shapes), "\"halves\"", "the partition topology", "\"ring\"");
 const EVERY: Key = number(
     duration("every", MS),
-    Refused,
+    Required,
     "the length of each isolated and each connected phase",
     "\"500ms\"",
 );
-const SLOWER: Key = number(duration("by", 0), Refused, "the added one-way latency", "\"40ms..60ms\"");
-const PERCENT: Key = number(count("percent", 100), Refused, "the percentage of packets affected", "20");
+const SLOWER: Key = number(duration("by", 0), Required, "the added one-way latency", "\"40ms..60ms\"");
+const PERCENT: Key = number(count("percent", 100), Required, "the percentage of packets affected", "20");
 const LATER: Key =
     number(duration("by", 0), Default("\"50ms\""), "the delay of the affected packets", "\"10ms\"");
 
 pub(super) static KINDS: &[FaultKindInfo] = &[
     FaultKindInfo {
         name: "hold-message",
-        what: FaultKind::HoldMessage { to: PLACEHOLDER },
+        kind: FaultKind::HoldMessage { to: PLACEHOLDER },
         words: &[TO],
         needs_one: false,
         needs: Needs::ANode,
         meaning: "delays the target's next message to `to`, and later ones on that connection",
-        end: End::IfWanted("the held messages arrive in order"),
-        said: "hold-message from {target} to {to}",
+        end: End::Optional("the held messages arrive in order"),
+        template: "hold-message from {target} to {to}",
     },
     FaultKindInfo {
         name: "cut",
-        what: FaultKind::Cut { to: PLACEHOLDER, both_ways: true },
+        kind: FaultKind::Cut { to: PLACEHOLDER, both_ways: true },
         words: &[TO, BIDIRECTIONAL],
         needs_one: false,
         needs: Needs::ANode,
         meaning: "blocks traffic between the target and `to` until the link heals",
-        end: End::IfWanted("connections deliver their queued messages"),
-        said: "cut between {target} and {to}",
+        end: End::Optional("connections deliver their queued messages"),
+        template: "cut between {target} and {to}",
     },
     FaultKindInfo {
         name: "isolate",
-        what: FaultKind::Isolate,
+        kind: FaultKind::Isolate,
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
         meaning: "partitions the target from all other nodes",
-        end: End::IfWanted("connections deliver their queued messages"),
-        said: "isolation of {target}",
+        end: End::Optional("connections deliver their queued messages"),
+        template: "isolation of {target}",
     },
     FaultKindInfo {
         name: "flap",
-        what: FaultKind::Flap { every_ns: EVERY },
+        kind: FaultKind::Flap { every_ns: EVERY },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
         meaning: "repeatedly isolates and reconnects the target",
-        end: End::Always("the target is reachable, and connections deliver their queued messages"),
-        said: "flapping of {target} every {every}",
+        end: End::Required("the target is reachable, and connections deliver their queued messages"),
+        template: "flapping of {target} every {every}",
     },
     FaultKindInfo {
         name: "partition",
-        what: FaultKind::Partition { shape: Shape::Halves },
+        kind: FaultKind::Partition { shape: Shape::Halves },
         words: &[SHAPE],
         needs_one: false,
         needs: Needs::AGroup,
         meaning: "partitions the targeted nodes from each other; other nodes still reach them all",
-        end: End::IfWanted("connections deliver their queued messages"),
-        said: "partition of {target}",
+        end: End::Optional("connections deliver their queued messages"),
+        template: "partition of {target}",
     },
     FaultKindInfo {
         name: "slow-link",
-        what: FaultKind::SlowLink { by_ns: SLOWER },
+        kind: FaultKind::SlowLink { by_ns: SLOWER },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
         meaning: "adds latency to all messages to and from the target",
-        end: End::IfWanted("new messages have normal latency"),
-        said: "slow-link of {target} by {by}",
+        end: End::Optional("new messages have normal latency"),
+        template: "slow-link of {target} by {by}",
     },
     FaultKindInfo {
         name: "lose-packets",
-        what: FaultKind::LosePackets { percent: PERCENT },
+        kind: FaultKind::LosePackets { percent: PERCENT },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
         meaning: "drops packets to and from the target: connections retransmit, datagrams are lost",
-        end: End::IfWanted("no more packets are lost"),
-        said: "loss of {percent} % of the packets of {target}",
+        end: End::Optional("no more packets are lost"),
+        template: "loss of {percent} % of the packets of {target}",
     },
     FaultKindInfo {
         name: "duplicate-packets",
-        what: FaultKind::DuplicatePackets { percent: PERCENT },
+        kind: FaultKind::DuplicatePackets { percent: PERCENT },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
         meaning: "duplicates datagrams to and from the target; connections are unaffected",
-        end: End::IfWanted("datagrams are no longer duplicated"),
-        said: "duplication of {percent} % of the packets of {target}",
+        end: End::Optional("datagrams are no longer duplicated"),
+        template: "duplication of {percent} % of the packets of {target}",
     },
     FaultKindInfo {
         name: "reorder-packets",
-        what: FaultKind::ReorderPackets { percent: PERCENT, by_ns: LATER },
+        kind: FaultKind::ReorderPackets { percent: PERCENT, by_ns: LATER },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
         meaning: "reorders datagrams to and from the target; connections stay in order",
-        end: End::IfWanted("no more datagrams are held back"),
-        said: "reordering of {percent} % of the packets of {target}",
+        end: End::Optional("no more datagrams are held back"),
+        template: "reordering of {percent} % of the packets of {target}",
     },
 ];

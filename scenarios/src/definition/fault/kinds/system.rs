@@ -14,13 +14,13 @@ use super::{End, FaultKindInfo, Needs};
 pub(super) static KINDS: LazyLock<Vec<FaultKindInfo>> = LazyLock::new(|| {
     let describe = |fault: &SystemFault| FaultKindInfo {
         name: fault.kind.name(),
-        what: Action::System(fault.kind).into_kind(),
+        kind: Action::System(fault.kind).into_kind(),
         words: &[],
         needs_one: false,
         needs: Needs::ANode,
         meaning: fault.meaning,
-        end: End::ByItself(fault.end),
-        said: fault.template,
+        end: End::Automatic(fault.end),
+        template: fault.template,
     };
     SystemKind::ALL.into_iter().map(system_fault).map(describe).collect()
 });

@@ -23,7 +23,7 @@ impl FaultParser<'_, '_, '_> {
         }
         // `map` cannot fail, so an invalid number becomes a 0, and the result is discarded at the end.
         let mut is_complete = true;
-        let what = kind.what.map(&mut |key| {
+        let what = kind.kind.map(&mut |key| {
             let number = self.number(key);
             is_complete &= number.is_some();
             number.unwrap_or_else(|| Number::within(Span::exactly(0)))

@@ -29,8 +29,7 @@ pub struct NodeInfo {
     /// The number of nodes.
     pub count: NodeCount,
     /// A one-line description.
-    #[doc(alias = "description")]
-    pub meaning: &'static str,
+    pub description: &'static str,
     /// Whether the node stores data on disk.
     pub has_disk: bool,
 }
@@ -41,8 +40,7 @@ pub enum NodeCount {
     /// A single unnumbered node.
     One,
     /// A fixed number of nodes, numbered from 1.
-    #[doc(alias = "Fixed")]
-    These(u32),
+    Fixed(u32),
     /// One node per client, numbered from 1.
     Clients,
 }
@@ -55,8 +53,7 @@ pub struct Role {
     /// The plural name.
     pub plural: &'static str,
     /// A one-line description.
-    #[doc(alias = "description")]
-    pub meaning: &'static str,
+    pub description: &'static str,
 }
 
 /// A named location in simulated code at which a fault can fire.
@@ -65,35 +62,33 @@ pub struct Point {
     /// The name used in faults and traces.
     pub name: &'static str,
     /// A one-line description of the location.
-    #[doc(alias = "description")]
-    pub meaning: &'static str,
+    pub description: &'static str,
     /// The role of the nodes that reach this point.
-    #[doc(alias = "role")]
-    pub by: &'static str,
+    pub role: &'static str,
 }
 
 /// The point at which a client has been granted the lock but has not yet acted on the response.
 pub(crate) const AFTER_ACQUIRE: Point = Point {
     name: "after-acquire",
-    meaning: "after the server grants the lock, before the client's next step",
-    by: "waiter",
+    description: "after the server grants the lock, before the client's next step",
+    role: "waiter",
 };
 
 /// The role that every node has, regardless of its group.
-#[doc(alias = "ALL_NODES")]
-pub const EVERYBODY: Role = Role { name: "node", plural: "nodes", meaning: "any node: a client or a server" };
+pub const ALL_NODES: Role =
+    Role { name: "node", plural: "nodes", description: "any node: a client or a server" };
 
 /// The role of every lock server.
-pub const SERVERS: Role = Role { name: "server", plural: "servers", meaning: "a lock server" };
+pub const SERVERS: Role = Role { name: "server", plural: "servers", description: "a lock server" };
 
 /// The role of the server that accepts writes in a replicated service.
 pub const PRIMARY: Role =
-    Role { name: "primary", plural: "primaries", meaning: "a lock server that accepts writes" };
+    Role { name: "primary", plural: "primaries", description: "a lock server that accepts writes" };
 
 pub(crate) const WAITER: Role =
-    Role { name: "waiter", plural: "waiters", meaning: "a client that is trying to acquire the lock" };
+    Role { name: "waiter", plural: "waiters", description: "a client that is trying to acquire the lock" };
 pub(crate) const WORK: Point =
-    Point { name: "work", meaning: "in the critical section, after the read", by: "holder" };
+    Point { name: "work", description: "in the critical section, after the read", role: "holder" };
 pub(crate) const GRANT: &str = "grant";
 pub(crate) const RELEASE: &str = "release";
 
@@ -102,25 +97,25 @@ pub const CLIENTS: FaultTargets = FaultTargets {
     nodes: &[NodeInfo {
         name: "client",
         count: NodeCount::Clients,
-        meaning: "a client with one worker",
+        description: "a client with one worker",
         has_disk: false,
     }],
-    all: Some(Role { name: "client", plural: "clients", meaning: "any client" }),
+    all: Some(Role { name: "client", plural: "clients", description: "any client" }),
     roles: &[
-        Role { name: "holder", plural: "holders", meaning: "a client that believes it holds the lock" },
+        Role { name: "holder", plural: "holders", description: "a client that believes it holds the lock" },
         WAITER,
     ],
     points: &[
         WORK,
         Point {
             name: "before-check",
-            meaning: "after the work, before the client checks that it still holds the lock",
-            by: "holder",
+            description: "after the work, before the client checks that it still holds the lock",
+            role: "holder",
         },
         Point {
             name: "before-write",
-            meaning: "after the lease check, before the write is sent",
-            by: "holder",
+            description: "after the lease check, before the write is sent",
+            role: "holder",
         },
     ],
     events: &[
@@ -161,7 +156,7 @@ impl FaultTargets {
 
     /// Assigns the group's permanent roles to `node`. Call this first when its process starts.
     pub fn join(&self, node: &Node) {
-        node.enter_role(EVERYBODY.name);
+        node.enter_role(ALL_NODES.name);
         if let Some(role) = self.all {
             node.enter_role(role.name);
         }

@@ -108,7 +108,7 @@ RULES = [
     ("reports/tests/*", crates("reports")),
     ("tests/checks/main.rs tests/checks/support/*", ROOT_TESTS | REAL_SERVERS | steps("tools browser")),
     ("tests/checks/snapshots/* tests/custom_lock/*", ROOT_TESTS),
-    ("tests/checks/live.rs tests/checks/live/*", subjects("live") | REAL_SERVERS),
+    ("tests/checks/audit.rs tests/checks/live/*", subjects("live") | REAL_SERVERS),
     *(
         (f"tests/checks/{subject}.rs tests/checks/{subject}/*", subjects(subject))
         for subject in [
@@ -137,7 +137,7 @@ RULES = [
         subjects("manual::pages") | full("workflow"),
     ),
     ("docs/reproductions/*", subjects("manual::pages live::known_failures") | full("libraries")),
-    ("docs/causes.md", subjects("manual incidents::page") | full("book")),
+    ("docs/causes.md", subjects("manual symptom::page") | full("book")),
     ("README.md docs/*", subjects("manual") | full("book")),
     ("*.md LICENSE-*", subjects("manual::pages")),
     ("action.yml dist/action", subjects("cli::action") | steps("shellcheck tools") | full("dist")),

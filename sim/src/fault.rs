@@ -8,12 +8,13 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::system_fault::SystemKind;
+
 /// One fault in a schedule. Schedules may be written by hand, so unknown keys are rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, bound(serialize = "N: Serialize", deserialize = "N: Deserialize<'de>"))]
 pub struct Fault<N = i64> {
     /// The kind of fault and its parameters.
-    #[serde(with = "crate::action")]
     #[serde(rename = "what")]
     pub kind: FaultKind<N>,
     /// The affected nodes, by name or by their role when the fault begins.
@@ -143,6 +144,11 @@ pub enum FaultKind<N = i64> {
     FailingFsync,
     /// Backs up all files on the host. When the fault ends, the host powers off and reboots from the backup.
     RestoreBackup,
+    /// A fault that only one simulated system understands, and injects by itself.
+    System {
+        /// Its identity.
+        name: SystemKind,
+    },
 }
 
 /// The topology of a partition within a group.
@@ -315,7 +321,21 @@ impl<N> FaultKind<N> {
             FaultKind::LyingFsync => FaultKind::LyingFsync,
             FaultKind::FailingFsync => FaultKind::FailingFsync,
             FaultKind::RestoreBackup => FaultKind::RestoreBackup,
+            FaultKind::System { name } => FaultKind::System { name: *name },
         }
+    }
+
+    /// Returns the far end of a held message or a cut, or `None` for other kinds.
+    pub fn other(&self) -> Option<&Target> {
+        match self {
+            FaultKind::HoldMessage { to } | FaultKind::Cut { to, .. } => Some(to),
+            _ => None,
+        }
+    }
+
+    /// Returns the kind of a system's fault, or `None` if the simulator applies the fault by itself.
+    pub fn system_kind(&self) -> Option<SystemKind> {
+        if let FaultKind::System { name } = self { Some(*name) } else { None }
     }
 }
 

@@ -111,7 +111,6 @@
 //! event order and task polling. Each subsystem's module documentation states what it does and does not
 //! model.
 
-pub mod action;
 mod agenda;
 mod clock;
 mod core;

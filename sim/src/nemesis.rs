@@ -10,7 +10,6 @@ mod shapes;
 
 use std::rc::Rc;
 
-use crate::action::Action;
 use crate::agenda::Agenda;
 use crate::event::Fault as Event;
 use crate::fault::{Fault, FaultKind, Target, Trigger};
@@ -70,7 +69,7 @@ enum Phase {
 
 /// A fault with its targets resolved to nodes.
 pub(crate) struct Injection {
-    pub(crate) action: Action,
+    pub(crate) kind: FaultKind,
     pub(crate) lasts_ns: Option<i64>,
     pub(crate) victims: Vec<NodeId>,
     /// The nodes that [`FaultKind::other`] resolved to.
@@ -217,7 +216,7 @@ impl Nemesis {
             state.trigger = pinned(&state.fault.target, None);
             let taken = receiver.and(state.trigger.or(state.named));
             state.other_trigger = state.fault.kind.other().and_then(|other| pinned(other, taken));
-            if matches!(state.fault.kind.to_action(), Action::HoldMessage { .. })
+            if matches!(state.fault.kind, FaultKind::HoldMessage { .. })
                 && receiver.is_some()
                 && *after_ns == 0
             {
@@ -281,20 +280,20 @@ impl Nemesis {
         let victims = self.victims(index);
         let others = self.others(index);
         let state = &mut self.faults[index as usize];
-        let action = state.fault.kind.to_action();
-        let needs_other = matches!(action, Action::Cut { .. });
+        let kind = state.fault.kind.clone();
+        let needs_other = matches!(kind, FaultKind::Cut { .. });
         if victims.is_empty() || (needs_other && others.is_empty()) {
             state.phase = Phase::AwaitingRole;
             return None;
         }
         state.victims.clone_from(&victims);
-        if matches!(action, Action::HoldMessage { .. }) {
+        if matches!(kind, FaultKind::HoldMessage { .. }) {
             state.phase = Phase::AwaitingMessage;
             self.pending_holds += 1;
             return None;
         }
         state.phase = Phase::Active;
-        Some(Injection { action, lasts_ns: state.fault.duration_ns, victims, others })
+        Some(Injection { kind, lasts_ns: state.fault.duration_ns, victims, others })
     }
 
     /// Resolves a fault's target against the current roles.
@@ -341,7 +340,7 @@ impl Nemesis {
 
     /// Returns the directed links that a partition cuts.
     pub(crate) fn partition(&self, index: u32, injection: &Injection) -> Vec<(NodeId, NodeId)> {
-        let Action::Partition { shape } = injection.action else { return Vec::new() };
+        let FaultKind::Partition { shape } = injection.kind else { return Vec::new() };
         shapes::cuts(shape, &injection.victims, &mut self.rng(index))
     }
 

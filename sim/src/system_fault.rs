@@ -5,6 +5,8 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
+use serde::{Deserialize, Serialize};
+
 use crate::World;
 use crate::ids::NodeId;
 
@@ -12,9 +14,10 @@ use crate::ids::NodeId;
 macro_rules! system_kinds {
     ($($variant:ident = $name:literal,)+) => {
         /// The identity of a system's fault. The model of that system declares what it does.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        #[serde(try_from = "String")]
         pub enum SystemKind {
-            $(#[doc = $name] $variant,)+
+            $(#[doc = $name] #[serde(rename = $name)] $variant,)+
         }
 
         impl SystemKind {
@@ -35,9 +38,13 @@ system_kinds! {
     Flush = "flush",
 }
 
-impl SystemKind {
-    pub(crate) fn named(name: &str) -> Option<SystemKind> {
-        SystemKind::ALL.into_iter().find(|kind| kind.name() == name)
+impl TryFrom<String> for SystemKind {
+    type Error = String;
+
+    fn try_from(name: String) -> Result<SystemKind, String> {
+        let unknown =
+            || format!("there is no system fault `{name}` (`fencepost list faults` shows all kinds)");
+        SystemKind::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(unknown)
     }
 }
 

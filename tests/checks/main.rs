@@ -5,11 +5,11 @@
 
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
+mod audit;
 mod cli;
 mod html;
 mod hunt;
-mod incidents;
-mod live;
+mod job;
 mod logs;
 mod manual;
 mod released;
@@ -17,6 +17,7 @@ mod replay;
 mod review;
 mod scenarios;
 mod support;
+mod symptom;
 
 /// The allocator of the program, because some tests simulate in this process.
 #[cfg(feature = "mimalloc")]

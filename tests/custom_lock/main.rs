@@ -110,9 +110,9 @@ fn a_hunt_breaks_it_and_reports_a_panic_with_its_scenario() {
     static FRAGILE: Family = Family {
         name: "fragile",
         settings: &[],
-        run: |config, watcher| {
+        run: |config, hooks| {
             assert!(config.faults.len() != 2, "two faults");
-            (LOCK.family.run)(config, watcher)
+            (LOCK.family.run)(config, hooks)
         },
         ..*LOCK.family
     };

@@ -1,4 +1,4 @@
-"""Small jobs, broken and correct: `cases.py NAME`. `tests/checks/live/jobs.rs` has their verdicts."""
+"""Small jobs, broken and correct: `cases.py NAME`. `tests/checks/job/verdicts.rs` has their verdicts."""
 
 from __future__ import annotations
 

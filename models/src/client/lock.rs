@@ -14,7 +14,7 @@ use crate::base::fault_targets::FaultTargets;
 use crate::base::rpc::{NoReply, Replied, Rpc, Traced};
 use crate::base::setting::Setting;
 use crate::harness::config::RunConfig;
-use crate::harness::run::{RunOutput, Watcher};
+use crate::harness::run::{Hooks, RunOutput};
 use crate::recording::recorder::{Recorder, WorkerRecorder};
 use crate::resources::access::{AnyAccess, ResourceAccess};
 
@@ -92,7 +92,7 @@ pub struct Family {
     pub settings: &'static [Setting],
     /// The entry point: [`run_with`](crate::harness::run::run_with), instantiated for the family's
     /// [`Service`].
-    pub run: fn(&RunConfig, Option<Watcher>) -> RunOutput,
+    pub run: fn(&RunConfig, Hooks) -> RunOutput,
 }
 
 impl PartialEq for Family {

@@ -1,6 +1,6 @@
 //! The requests and responses of the clients' operations, as events that can trigger faults.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -10,7 +10,6 @@ use fencepost_sim::{Outgoing, World};
 
 use crate::base::fault_targets::is_message_event;
 use crate::harness::config::RunConfig;
-use crate::harness::run::{RunOutput, run_compact};
 use crate::recording::recorder::Recorder;
 
 /// A request or a response of an operation that is in progress.
@@ -28,25 +27,16 @@ pub struct MarkedMessage {
     pub time_ns: u64,
 }
 
-type Log = Rc<RefCell<Vec<MarkedMessage>>>;
-
-thread_local! {
-    /// The log of the run that is starting. The public signature of a family's `run` has no place for it.
-    static LOG: Cell<Option<Log>> = const { Cell::new(None) };
-}
-
-/// Runs `config` like [`run_compact`], and lists the messages at which a fault could fire, in order.
-pub fn run_listing_messages(config: &RunConfig) -> (RunOutput, Vec<MarkedMessage>) {
-    let log = Log::default();
-    LOG.set(Some(log.clone()));
-    let output = run_compact(config);
-    LOG.set(None);
-    (output, log.take())
-}
+pub(super) type Log = Rc<RefCell<Vec<MarkedMessage>>>;
 
 /// Marks the messages of a run, if a fault or a log needs that.
-pub(super) fn mark(world: &mut World, recorder: &Rc<Recorder>, config: &RunConfig, workers: &[Worker]) {
-    let log = LOG.take();
+pub(super) fn mark(
+    world: &mut World,
+    recorder: &Rc<Recorder>,
+    config: &RunConfig,
+    workers: &[Worker],
+    log: Option<Log>,
+) {
     let is_at_message =
         |when: &Trigger| matches!(when, Trigger::Event { name, .. } if is_message_event(name));
     if log.is_none() && !config.faults.iter().any(|fault| is_at_message(&fault.trigger)) {

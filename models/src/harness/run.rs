@@ -53,43 +53,69 @@ pub struct RunOutput {
 /// A callback for every packet, timer, fault and disk operation. The probe provides the current time.
 pub(crate) type Watcher = Rc<dyn Fn(&Probe, &Trace)>;
 
+/// The ways in which a caller observes and controls one run.
+#[derive(Default)]
+pub struct Hooks {
+    watcher: Option<Watcher>,
+    /// Whether the result lists all debits in every read and write.
+    expands: bool,
+    supervisor: Option<Box<dyn FnMut() -> ControlFlow<()>>>,
+    ends_after_writes: bool,
+    /// The place for the observations of an inspected run.
+    observations: Option<Rc<Cell<Observations>>>,
+    /// The place for the notes of a run that collects them.
+    notes: Option<Rc<Cell<Notes>>>,
+    /// The place for the messages at which a fault could fire.
+    messages: Option<messages::Log>,
+}
+
+impl Hooks {
+    fn run(self, config: &RunConfig) -> RunOutput {
+        (config.lock.family.run)(config, self)
+    }
+}
+
 /// Runs `config` until it finishes or hits its time limit.
 ///
 /// Every read and write in the result lists all debits. For a ledger of thousands, use [`run_compact`].
 pub fn run(config: &RunConfig) -> RunOutput {
-    (config.lock.family.run)(config, None)
+    Hooks { expands: true, ..Hooks::default() }.run(config)
 }
 
 /// Runs `config` and passes every trace event to `watcher`.
 pub fn run_watched(config: &RunConfig, watcher: Watcher) -> RunOutput {
-    (config.lock.family.run)(config, Some(watcher))
+    Hooks { expands: true, watcher: Some(watcher), ..Hooks::default() }.run(config)
 }
 
 /// Runs `config`, leaving long lists of debits [abbreviated](compact), so that memory is linear in the work.
 pub fn run_compact(config: &RunConfig) -> RunOutput {
-    run_as_compact(config, None, Supervisor::new(|| ControlFlow::Continue(())))
+    Hooks::default().run(config)
 }
 
 /// Runs `config` like [`run_compact`], and passes every trace event to `watcher`.
 pub fn run_compact_watched(config: &RunConfig, watcher: Watcher) -> RunOutput {
-    run_as_compact(config, Some(watcher), Supervisor::new(|| ControlFlow::Continue(())))
+    Hooks { watcher: Some(watcher), ..Hooks::default() }.run(config)
 }
 
 /// Runs `config` like [`run_compact`], and also returns its messages and the states of its servers.
 pub fn run_compact_inspected(config: &RunConfig) -> (RunOutput, Observations) {
     let observations = Rc::new(Cell::default());
-    let supervisor = Supervisor::new(|| ControlFlow::Continue(()));
-    let output =
-        run_as_compact(config, None, Supervisor { observations: Some(observations.clone()), ..supervisor });
+    let output = Hooks { observations: Some(observations.clone()), ..Hooks::default() }.run(config);
     (output, observations.take())
 }
 
 /// Runs `config`, and returns only the notes of its models.
 pub fn run_for_notes(config: &RunConfig) -> Notes {
     let notes = Rc::new(Cell::default());
-    let supervisor = Supervisor::new(|| ControlFlow::Continue(()));
-    run_as_compact(config, None, Supervisor { notes: Some(notes.clone()), ..supervisor });
+    Hooks { notes: Some(notes.clone()), ..Hooks::default() }.run(config);
     notes.take()
+}
+
+/// Runs `config` like [`run_compact`], and lists the messages at which a fault could fire, in order.
+pub fn run_listing_messages(config: &RunConfig) -> (RunOutput, Vec<messages::MarkedMessage>) {
+    let log = messages::Log::default();
+    let output = Hooks { messages: Some(log.clone()), ..Hooks::default() }.run(config);
+    (output, log.take())
 }
 
 /// Runs `config` like [`run_compact`], and calls `supervisor` at a fixed interval of simulation steps. If it
@@ -98,7 +124,7 @@ pub fn run_compact_supervised(
     config: &RunConfig,
     supervisor: impl FnMut() -> ControlFlow<()> + 'static,
 ) -> RunOutput {
-    run_as_compact(config, None, Supervisor::new(supervisor))
+    Hooks { supervisor: Some(Box::new(supervisor)), ..Hooks::default() }.run(config)
 }
 
 /// Runs `config` like [`run_compact_supervised`], but ends soon after the last job if every write has a definite outcome.
@@ -107,54 +133,23 @@ pub fn run_until_last_write(
     config: &RunConfig,
     supervisor: impl FnMut() -> ControlFlow<()> + 'static,
 ) -> RunOutput {
-    run_as_compact(config, None, Supervisor { ends_after_writes: true, ..Supervisor::new(supervisor) })
-}
-
-fn run_as_compact(config: &RunConfig, watcher: Option<Watcher>, supervisor: Supervisor) -> RunOutput {
-    SUPERVISOR.set(Some(supervisor));
-    let output = (config.lock.family.run)(config, watcher);
-    SUPERVISOR.set(None);
-    output
-}
-
-struct Supervisor {
-    supervise: Box<dyn FnMut() -> ControlFlow<()>>,
-    ends_after_writes: bool,
-    /// The place for the observations of an inspected run.
-    observations: Option<Rc<Cell<Observations>>>,
-    /// The place for the notes of a run that collects them.
-    notes: Option<Rc<Cell<Notes>>>,
-}
-
-impl Supervisor {
-    fn new(supervise: impl FnMut() -> ControlFlow<()> + 'static) -> Self {
-        Supervisor {
-            supervise: Box::new(supervise),
-            ends_after_writes: false,
-            observations: None,
-            notes: None,
-        }
-    }
+    Hooks { supervisor: Some(Box::new(supervisor)), ends_after_writes: true, ..Hooks::default() }.run(config)
 }
 
 /// The number of simulation steps between calls to the supervisor.
 const SUPERVISION_INTERVAL: u32 = 256;
 
-thread_local! {
-    /// The supervisor of the compact run that is starting. The public signature of a family's `run` has no place for it.
-    static SUPERVISOR: Cell<Option<Supervisor>> = const { Cell::new(None) };
-}
-
 /// Runs `config` against the service `S`. Use it as the `run` function of a lock family.
 #[inline(never)] // One address per service and crate: the catalogue compares families by it.
-pub fn run_with<S: Service>(config: &RunConfig, watcher: Option<Watcher>) -> RunOutput {
-    run_erased(config, watcher, |world, recorder, config| Rc::new(S::start(world, recorder, config)))
+pub fn run_with<S: Service>(config: &RunConfig, hooks: Hooks) -> RunOutput {
+    run_erased(config, hooks, |world, recorder, config| Rc::new(S::start(world, recorder, config)))
 }
 
 type StartService = fn(&mut World, &Rc<Recorder>, &RunConfig) -> Rc<dyn DynService>;
 
-fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService) -> RunOutput {
-    let mut supervisor = SUPERVISOR.take();
+fn run_erased(config: &RunConfig, hooks: Hooks, start: StartService) -> RunOutput {
+    let Hooks { watcher, expands, mut supervisor, mut ends_after_writes, observations, notes, messages } =
+        hooks;
     let mut world = World::on(config.engine, config.seed);
     if let Some(watcher) = watcher {
         let probe = world.probe();
@@ -163,7 +158,6 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     world.set_latency(Latency::Uniform(config.latency.clone()));
     let recorder = Recorder::new(world.probe());
     recorder.reserve_for(config.planned_jobs());
-    let notes = supervisor.as_mut().and_then(|supervisor| supervisor.notes.take());
     recorder.notes.replace(notes.as_ref().map(|_| Notes::default()));
     let config = Rc::new(config.for_model());
     if config.discards_tokens() {
@@ -194,7 +188,7 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
             restart: config.restart,
         });
     }
-    messages::mark(&mut world, &recorder, &config, &workers);
+    messages::mark(&mut world, &recorder, &config, &workers, messages);
     set_clocks(&mut world, &config);
     let is_possible = add_faults(&mut world, &config);
     let (fault_recorder, fault_service) = (recorder.clone(), service.clone());
@@ -220,15 +214,13 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
             balance: config.balance,
         }],
     };
-    let observations = supervisor.as_mut().and_then(|supervisor| supervisor.observations.take());
     let inspection = observations.map(|place| (place, Inspector::install(&mut world, &recorder)));
     let mut is_written = false;
     let end = simulate(&mut world, &config, &recorder, || {
-        let Some(supervisor) = &mut supervisor else { return true };
-        if supervisor.ends_after_writes && journals.iter().all(|journal| journal.is_finished()) {
-            (is_written, supervisor.ends_after_writes) = (are_writes_definite(&recorder.entries()), false);
+        if ends_after_writes && journals.iter().all(|journal| journal.is_finished()) {
+            (is_written, ends_after_writes) = (are_writes_definite(&recorder.entries()), false);
         }
-        !is_written && (supervisor.supervise)().is_continue()
+        !is_written && supervisor.as_mut().is_none_or(|supervise| supervise().is_continue())
     });
     let end = if is_written { RunEnd::Quiescent } else { end };
     if let Some((place, inspector)) = inspection {
@@ -238,7 +230,7 @@ fn run_erased(config: &RunConfig, watcher: Option<Watcher>, start: StartService)
     let mut entries = recorder.take();
     // A service may base its declaration on what happened in the run.
     (header.schema, header.locks) = (compact::schema_for(&entries).to_owned(), declarations());
-    if supervisor.is_none() {
+    if expands {
         compact::expand(&header, &mut entries);
     }
     let mut faults_fired = world.faults_fired().into_iter();

@@ -6,7 +6,6 @@ use fencepost_models::catalogue;
 use fencepost_models::harness::behaviour::DATA;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::systems::redis::flush::FLUSH;
-use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Fault, FaultKind};
 use fencepost_sim::system_fault::SystemKind;
 
@@ -88,7 +87,7 @@ fn a_failover_takes_only_the_write_that_was_not_replicated() {
 #[test]
 fn a_flush_takes_everything_even_if_no_client_reads_again() {
     let jobs = shared(0, "redis", "").planned_jobs();
-    let flush = Action::System(FLUSH.kind).into_kind();
+    let flush = FaultKind::System { name: FLUSH.kind };
     let flush = [permanent(flush, role("primary"), after_event("release", jobs as i64, 0))];
     for lock in ["redis", "redis-sentinel", "redis-durable"] {
         assert_eq!(lost(lock, "", &flush), jobs, "{lock}");
@@ -108,7 +107,7 @@ fn only_a_policy_for_all_keys_evicts_the_data() {
 
 #[test]
 fn the_data_moves_with_its_slot() {
-    let migration = Action::System(SystemKind::SlotMigration).into_kind();
+    let migration = FaultKind::System { name: SystemKind::SlotMigration };
     assert_eq!(
         lost("redis-cluster", "", &[permanent(migration, role("primary"), after_event("release", 2, 0))]),
         0

@@ -5,15 +5,14 @@
 
 use fencepost_input::quantity::MS;
 use fencepost_scenarios::definition::fault::kinds::{FaultKindInfo, SHAPES};
-use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target};
 
 /// Returns the distinct forms of a kind. Durations hold only their sign until [`sized`] scales them. `peers` are the
 /// possible far ends of a link.
 pub(super) fn forms(kind: &FaultKindInfo, peers: &[Target]) -> Vec<FaultKind> {
-    use Action as K;
+    use FaultKind as K;
     let rate = |ppm| K::ClockRate { wall_ppm: ppm, monotonic_ppm: ppm };
-    let forms = match kind.kind.map(&mut |_| 1).into() {
+    match kind.kind.map(&mut |_| 1) {
         K::Pause { .. } => vec![K::Pause { cause: PauseCause::Gc }],
         K::ClockStep { .. } => vec![K::ClockStep { by_ns: 1 }, K::ClockStep { by_ns: -1 }],
         K::ClockRate { .. } => vec![rate(500_000), rate(-500_000)],
@@ -26,21 +25,19 @@ pub(super) fn forms(kind: &FaultKindInfo, peers: &[Target]) -> Vec<FaultKind> {
         K::DuplicatePackets { .. } => vec![K::DuplicatePackets { percent: 50 }],
         K::ReorderPackets { by_ns, .. } => vec![K::ReorderPackets { percent: 50, by_ns }],
         other => vec![other],
-    };
-    forms.into_iter().map(Action::into_kind).collect()
+    }
 }
 
 /// Returns a fault in one of its [`forms`], lasting for `ns` or moving a clock by that much. A period or delay within
 /// the fault scales with `ns`.
 pub(super) fn sized(form: &Fault, ns: i64) -> Fault {
-    use Action as K;
+    use FaultKind as K;
     const SLEW_MAX: i64 = 3_600_000 * MS;
     let part = |divisor: i64| (ns / divisor).max(MS);
-    let (action, duration_ns) = match form.kind.to_action() {
-        K::System(kind) => (K::System(kind), None),
+    let (kind, duration_ns) = match form.kind.clone() {
         K::ClockStep { by_ns } => (K::ClockStep { by_ns: by_ns.signum() * ns }, None),
         K::ClockSlew { at_ppm, .. } => (K::ClockSlew { by_ns: part(2).min(SLEW_MAX), at_ppm }, None),
-        K::FailingFsync => (K::FailingFsync, None),
+        kind @ (K::FailingFsync | K::System { .. }) => (kind, None),
         K::ClockRamp { to_ppm, .. } => (K::ClockRamp { to_ppm, over_ns: part(2) }, Some(ns)),
         K::ClockStrobe { .. } => (K::ClockStrobe { by_ns: ns, every_ns: part(10) }, Some(ns)),
         K::Flap { .. } => (K::Flap { every_ns: part(5) }, Some(ns)),
@@ -49,14 +46,14 @@ pub(super) fn sized(form: &Fault, ns: i64) -> Fault {
         K::SlowDisk { .. } => (K::SlowDisk { by_ns: ns }, Some(ns)),
         other => (other, Some(ns)),
     };
-    Fault { kind: action.into_kind(), duration_ns, ..form.clone() }
+    Fault { kind: kind, duration_ns, ..form.clone() }
 }
 
 /// Returns a kind's relative share of the runs. A milder or repeating version of another kind gets a small one.
 pub(super) fn weight(kind: &FaultKindInfo) -> usize {
-    use Action as K;
-    match kind.kind.to_action() {
-        K::System(_) => 4,
+    use FaultKind as K;
+    match kind.kind.clone() {
+        K::System { .. } => 4,
         K::Pause { .. } | K::HoldMessage { .. } | K::Cut { .. } => 8,
         K::Kill | K::PowerOff | K::ClockStep { .. } | K::Isolate | K::Partition { .. } => 4,
         K::LyingFsync | K::RestoreBackup => 4,

@@ -5,8 +5,7 @@
 //! therefore counts, and only some of its messages.
 
 use fencepost_checker::history::{EndCause, Entry, Event, F, OpId};
-use fencepost_models::harness::messages::run_listing_messages;
-use fencepost_models::harness::run::run_compact;
+use fencepost_models::harness::run::{run_compact, run_listing_messages};
 use fencepost_scenarios::execution::panic;
 use fencepost_scenarios::experiment::messages::by_operation;
 use fencepost_sim::fault::{Fault, Trigger};

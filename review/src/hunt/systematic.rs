@@ -9,7 +9,6 @@ use fencepost_models::base::fault_targets::ALL_NODES;
 use fencepost_models::catalogue::targets::{WAITER, WORK};
 use fencepost_scenarios::definition::fault::{PAUSE, kinds, scene};
 use fencepost_scenarios::execution::liveness::allowance::extent_ns;
-use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
 use fencepost_sim::{RngDomain, RngStream};
 
@@ -238,17 +237,17 @@ fn size_choices(form: &Fault, is_client: bool) -> [SizeChoice; 2] {
     let has_client_end = is_client || form.kind.other().is_some_and(scene::is_client);
     let is_on_client_link = has_client_end && kinds::is_in_network(&form.kind);
     let is_minor = effect::weight(kinds::of(&form.kind)) == 1;
-    match (form.kind.to_action(), starts_job(&form.trigger)) {
+    match (form.kind.clone(), starts_job(&form.trigger)) {
         // A system's own fault has no size.
-        (Action::System(_), is_early) => [Shortest, if is_early { Shortest } else { None }],
+        (FaultKind::System { .. }, is_early) => [Shortest, if is_early { Shortest } else { None }],
         // The faults at messages cover every step of a client's exchanges.
-        (Action::HoldMessage { .. }, _) | (_, false) if is_on_client_link => [None, None],
+        (FaultKind::HoldMessage { .. }, _) | (_, false) if is_on_client_link => [None, None],
         // A cut is the same from both ends.
-        (Action::Cut { .. }, _) if has_client_end && !is_client => [None, None],
-        (Action::HoldMessage { .. }, true) => [Extremes, Longest],
+        (FaultKind::Cut { .. }, _) if has_client_end && !is_client => [None, None],
+        (FaultKind::HoldMessage { .. }, true) => [Extremes, Longest],
         // A milder or repeating version of another kind adds little at other sizes and triggers.
         (_, true) if is_minor => [Longest, Longest],
-        (Action::Busy | Action::Terminate, false) if is_client => [Longest, None],
+        (FaultKind::Busy | FaultKind::Terminate, false) if is_client => [Longest, None],
         (_, false) if is_minor => [None, None],
         (_, true) => [Extremes, All],
         (_, false) if is_client => [All, None],

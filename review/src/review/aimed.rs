@@ -5,10 +5,8 @@ use fencepost_input::quantity::{MS, SECOND};
 use fencepost_models::base::fault_targets::SERVERS;
 use fencepost_models::catalogue::targets::GRANT;
 use fencepost_models::client::lock::DataPlacement;
-use fencepost_models::harness::messages::run_listing_messages;
-use fencepost_models::harness::run::run_compact;
+use fencepost_models::harness::run::{run_compact, run_listing_messages};
 use fencepost_scenarios::verdict::safeguards::BlindRetry;
-use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
 use fencepost_sim::system_fault::SystemKind;
 
@@ -75,7 +73,7 @@ pub(super) fn flushes(hunt: &Hunt) -> Vec<HuntTrial> {
     let events = [GRANT, GRANT, "write-response"].into_iter().cycle();
     let mut trials = Vec::new();
     for (seed, event) in (0..4 * SEEDS).zip(events) {
-        let kind = Action::System(SystemKind::Flush).into_kind();
+        let kind = FaultKind::System { name: SystemKind::Flush };
         let flush = Fault { kind, target: all_servers(), trigger: first(event, 0), duration_ns: None };
         trials.push(HuntTrial { faults: vec![flush], ..hunt.calm(seed) });
     }

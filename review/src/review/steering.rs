@@ -7,8 +7,7 @@
 use fencepost_checker::history::RetryPolicy;
 use fencepost_input::quantity::{MS, SECOND};
 use fencepost_models::catalogue::targets::LEDGER;
-use fencepost_models::harness::messages::run_listing_messages;
-use fencepost_models::harness::run::run_compact;
+use fencepost_models::harness::run::{run_compact, run_listing_messages};
 use fencepost_scenarios::definition::fault::PAUSE;
 use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 

@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 
 use fencepost_checker::history::{Event, F, OpId};
 use fencepost_models::harness::config::RunConfig;
-use fencepost_models::harness::messages::{MarkedMessage, run_listing_messages};
+use fencepost_models::harness::messages::MarkedMessage;
+use fencepost_models::harness::run::run_listing_messages;
 use fencepost_sim::fault::Trigger;
 
 /// The responses that are tried at the end of an operation. Earlier ones belong to attempts that failed.

@@ -14,7 +14,6 @@ use fencepost_input::quantity::{Kind, Span};
 use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::LockInfo;
 use fencepost_models::harness::config::RunConfig;
-use fencepost_sim::action::Action;
 use fencepost_sim::fault::FaultKind;
 
 use crate::definition::expectation::Count;
@@ -107,9 +106,9 @@ pub(super) fn longest_ns(parameters: &Parameters, name: &str) -> i64 {
 /// Returns the key and the value that decide whether a fault outlasts a lease. A fault that destroys state,
 /// such as a crash or a failover, has none: a longer lease does not make it harmless.
 pub(super) fn size(fault: &mut Template) -> Option<(&'static str, &mut Number)> {
-    use Action::{Busy, Cut, HoldMessage, Isolate, Pause};
+    use FaultKind::{Busy, Cut, HoldMessage, Isolate, Pause};
     use FaultKind::{ClockStep, SlowDisk, SlowLink};
-    if let Pause { .. } | Busy | HoldMessage { .. } | Cut { .. } | Isolate = fault.kind.to_action() {
+    if let Pause { .. } | Busy | HoldMessage { .. } | Cut { .. } | Isolate = fault.kind {
         return Some(("duration", fault.duration_ns.as_mut()?));
     }
     match &mut fault.kind {

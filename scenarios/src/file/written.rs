@@ -4,7 +4,6 @@ use std::fmt::Write;
 
 use fencepost_input::key::Key;
 use fencepost_input::quantity::Kind;
-use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Fault, FaultKind, Trigger};
 
 use crate::definition::fault::keys::{AFTER, AT, DURATION, EVENT, KIND, OCCURRENCE, PASSING, POINT, TARGET};
@@ -44,11 +43,11 @@ fn what(what: &FaultKind<Number>) -> Vec<(Key, String)> {
         lines.push((key, number(&key, value)));
     });
     // These are in the order of `kind.words`.
-    let words = match &what.to_action() {
-        Action::Pause { cause } => vec![named(CAUSES, *cause)],
-        Action::Partition { shape } => vec![named(SHAPES, *shape)],
-        Action::HoldMessage { to } => vec![quoted(&scene::written(to))],
-        Action::Cut { to, both_ways } => vec![quoted(&scene::written(to)), both_ways.to_string()],
+    let words = match what {
+        FaultKind::Pause { cause } => vec![named(CAUSES, *cause)],
+        FaultKind::Partition { shape } => vec![named(SHAPES, *shape)],
+        FaultKind::HoldMessage { to } => vec![quoted(&scene::written(to))],
+        FaultKind::Cut { to, both_ways } => vec![quoted(&scene::written(to)), both_ways.to_string()],
         _ => Vec::new(),
     };
     lines.extend(kind.words.iter().copied().zip(words));

@@ -7,16 +7,13 @@
 use std::rc::Rc;
 
 use super::Core;
-use crate::action::Action;
-use crate::disk;
 use crate::engine::Activity;
-use crate::event;
-use crate::fault::PauseCause;
+use crate::fault::{FaultKind, PauseCause};
 use crate::hosts::{Gain, Halt, Termination};
 use crate::ids::{HostId, NodeId};
 use crate::nemesis::{FaultEvent, Injection, non_negative};
-use crate::net;
 use crate::system_fault::SystemKind;
+use crate::{disk, event, net};
 
 /// Number of equal rate increments in a clock ramp.
 const RAMP_STEPS: i64 = 10;
@@ -62,14 +59,14 @@ impl Core {
 
     fn begin_fault(self: &Rc<Self>, index: u32) {
         let Some(injection) = self.nemesis(|nemesis, _| nemesis.begin(index)) else { return };
-        if let Action::System(kind) = injection.action {
+        if let FaultKind::System { name: kind } = injection.kind {
             return self.begin_system_fault(index, kind, &injection.victims);
         }
         let undo = self.apply(index, &injection);
         if !undo.is_empty() {
             self.nemesis(|nemesis, _| nemesis.record_fired(index));
         }
-        self.watch_usage(index, &injection.action, || self.each_host(&injection.victims, |host| host));
+        self.watch_usage(index, &injection.kind, || self.each_host(&injection.victims, |host| host));
         if let Some(lasts_ns) = duration_ns(&injection) {
             let end_ns = self.agenda.now_ns().saturating_add(lasts_ns);
             self.agenda.at(end_ns, event::Fault::End(index));
@@ -94,9 +91,9 @@ impl Core {
     fn schedule_tick(&self, index: u32) {
         let active = self.active.borrow();
         let Some(active) = active.get(&index) else { return };
-        let every_ns = match &active.injection.action {
-            Action::ClockStrobe { every_ns, .. } | Action::Flap { every_ns } => non_negative(*every_ns),
-            Action::ClockRamp { over_ns, .. } if active.ticks + 1 < RAMP_STEPS => {
+        let every_ns = match &active.injection.kind {
+            FaultKind::ClockStrobe { every_ns, .. } | FaultKind::Flap { every_ns } => non_negative(*every_ns),
+            FaultKind::ClockRamp { over_ns, .. } if active.ticks + 1 < RAMP_STEPS => {
                 non_negative(*over_ns) / RAMP_STEPS.unsigned_abs()
             }
             _ => return,
@@ -111,7 +108,7 @@ impl Core {
         // The fault may have ended since this tick was scheduled.
         let Some(mut active) = active else { return };
         active.ticks += 1;
-        if let Action::ClockRamp { to_ppm, .. } = active.injection.action {
+        if let FaultKind::ClockRamp { to_ppm, .. } = active.injection.kind {
             let gain_ppm = to_ppm * (active.ticks + 1) / RAMP_STEPS;
             self.each_host(&active.injection.victims, |host| self.gain(index, host, gain_ppm, gain_ppm));
         } else if active.undo.is_empty() {
@@ -133,54 +130,59 @@ impl Core {
     /// Applies a fault and returns the steps that revert it. The result is empty if the fault had no effect.
     fn apply(self: &Rc<Self>, index: u32, injection: &Injection) -> Vec<Undo> {
         let victims = &injection.victims;
-        match &injection.action {
-            Action::Pause { cause: PauseCause::VmSteal } => {
+        match &injection.kind {
+            FaultKind::Pause { cause: PauseCause::VmSteal } => {
                 let all = self.each_host(victims, |host| self.hosts.borrow().nodes_of(host)).concat();
                 all.into_iter().filter_map(|node| self.pause(node, PauseCause::VmSteal)).collect()
             }
-            Action::Pause { cause } => victims.iter().filter_map(|node| self.pause(*node, *cause)).collect(),
-            Action::Busy => {
+            FaultKind::Pause { cause } => {
+                victims.iter().filter_map(|node| self.pause(*node, *cause)).collect()
+            }
+            FaultKind::Busy => {
                 let busy = |node: &NodeId| self.halt(*node, Halt::Busy, FaultEvent::Busy { node: *node });
                 victims.iter().filter_map(busy).collect()
             }
-            Action::Terminate => victims.iter().filter_map(|node| self.terminate(*node)).collect(),
-            Action::Kill => victims.iter().filter_map(|node| self.kill(*node)).collect(),
-            Action::PowerOff => self.each_host(victims, |host| self.power_off(host)),
-            Action::ClockStep { by_ns } | Action::ClockStrobe { by_ns, .. } => {
+            FaultKind::Terminate => victims.iter().filter_map(|node| self.terminate(*node)).collect(),
+            FaultKind::Kill => victims.iter().filter_map(|node| self.kill(*node)).collect(),
+            FaultKind::PowerOff => self.each_host(victims, |host| self.power_off(host)),
+            FaultKind::ClockStep { by_ns } | FaultKind::ClockStrobe { by_ns, .. } => {
                 self.each_host(victims, |host| self.step_clock(host, *by_ns))
             }
-            Action::ClockRate { wall_ppm, monotonic_ppm } => {
+            FaultKind::ClockRate { wall_ppm, monotonic_ppm } => {
                 self.each_host(victims, |host| self.gain(index, host, *wall_ppm, *monotonic_ppm))
             }
-            Action::ClockRamp { to_ppm, .. } => {
+            FaultKind::ClockRamp { to_ppm, .. } => {
                 let gain_ppm = to_ppm / RAMP_STEPS;
                 self.each_host(victims, |host| self.gain(index, host, gain_ppm, gain_ppm))
             }
-            Action::ClockSlew { by_ns, at_ppm } => {
+            FaultKind::ClockSlew { by_ns, at_ppm } => {
                 self.each_host(victims, |host| self.gain(index, host, by_ns.signum() * at_ppm, 0))
             }
-            Action::Cut { both_ways, .. } => self.cut(&pairs(victims, &injection.others, *both_ways)),
-            Action::Isolate | Action::Flap { .. } => {
+            FaultKind::Cut { both_ways, .. } => self.cut(&pairs(victims, &injection.others, *both_ways)),
+            FaultKind::Isolate | FaultKind::Flap { .. } => {
                 let all: Vec<NodeId> = self.hosts.borrow().nodes().collect();
                 self.cut(&pairs(victims, &all, true))
             }
-            Action::Partition { .. } => {
+            FaultKind::Partition { .. } => {
                 self.cut(&self.nemesis(|nemesis, _| nemesis.partition(index, injection)))
             }
-            Action::HoldMessage { .. } => unreachable!("messages are held at send time"),
-            Action::System(_) => unreachable!("its system applies it"),
-            Action::SlowLink { .. }
-            | Action::LosePackets { .. }
-            | Action::DuplicatePackets { .. }
-            | Action::ReorderPackets { .. } => {
-                let fault = link_fault(&injection.action);
+            FaultKind::HoldMessage { .. } => unreachable!("messages are held at send time"),
+            FaultKind::System { .. } => unreachable!("its system applies it"),
+            FaultKind::SlowLink { .. }
+            | FaultKind::LosePackets { .. }
+            | FaultKind::DuplicatePackets { .. }
+            | FaultKind::ReorderPackets { .. } => {
+                let fault = link_fault(&injection.kind);
                 self.each_host(victims, |host| self.add_link_fault(host, fault))
             }
-            Action::SlowDisk { .. } | Action::FullDisk | Action::LyingFsync | Action::FailingFsync => {
-                let fault = disk_fault(index, &injection.action);
+            FaultKind::SlowDisk { .. }
+            | FaultKind::FullDisk
+            | FaultKind::LyingFsync
+            | FaultKind::FailingFsync => {
+                let fault = disk_fault(index, &injection.kind);
                 self.each_host(victims, |host| self.add_disk_fault(host, fault))
             }
-            Action::RestoreBackup => self.each_host(victims, |host| self.back_up(index, host)),
+            FaultKind::RestoreBackup => self.each_host(victims, |host| self.back_up(index, host)),
         }
     }
 
@@ -423,8 +425,8 @@ impl Core {
 
 /// Returns the duration of a fault, or `None` if it is permanent.
 fn duration_ns(injection: &Injection) -> Option<u64> {
-    match injection.action {
-        Action::ClockSlew { by_ns, at_ppm } => {
+    match injection.kind {
+        FaultKind::ClockSlew { by_ns, at_ppm } => {
             let ns = u128::from(by_ns.unsigned_abs()) * 1_000_000 / u128::from(non_negative(at_ppm).max(1));
             Some(u64::try_from(ns).unwrap_or(u64::MAX))
         }
@@ -441,15 +443,17 @@ fn pairs(some: &[NodeId], others: &[NodeId], both_ways: bool) -> Vec<(NodeId, No
     some.iter().flat_map(|one| each(*one)).collect()
 }
 
-fn link_fault(what: &Action) -> net::LinkFault {
+fn link_fault(what: &FaultKind) -> net::LinkFault {
     let usual = net::LinkFault::default();
     match what {
-        Action::SlowLink { by_ns } => net::LinkFault { slow_ns: non_negative(*by_ns), ..usual },
-        Action::LosePackets { percent } => net::LinkFault { loss_percent: non_negative(*percent), ..usual },
-        Action::DuplicatePackets { percent } => {
+        FaultKind::SlowLink { by_ns } => net::LinkFault { slow_ns: non_negative(*by_ns), ..usual },
+        FaultKind::LosePackets { percent } => {
+            net::LinkFault { loss_percent: non_negative(*percent), ..usual }
+        }
+        FaultKind::DuplicatePackets { percent } => {
             net::LinkFault { duplicate_percent: non_negative(*percent), ..usual }
         }
-        Action::ReorderPackets { percent, by_ns } => net::LinkFault {
+        FaultKind::ReorderPackets { percent, by_ns } => net::LinkFault {
             reorder_percent: non_negative(*percent),
             reorder_ns: non_negative(*by_ns),
             ..usual
@@ -458,12 +462,12 @@ fn link_fault(what: &Action) -> net::LinkFault {
     }
 }
 
-fn disk_fault(index: u32, what: &Action) -> disk::DiskFault {
+fn disk_fault(index: u32, what: &FaultKind) -> disk::DiskFault {
     match what {
-        Action::SlowDisk { by_ns } => disk::DiskFault::Slow { by_ns: non_negative(*by_ns) },
-        Action::FullDisk => disk::DiskFault::Full,
-        Action::LyingFsync => disk::DiskFault::Lying,
-        Action::FailingFsync => disk::DiskFault::Failing { index },
+        FaultKind::SlowDisk { by_ns } => disk::DiskFault::Slow { by_ns: non_negative(*by_ns) },
+        FaultKind::FullDisk => disk::DiskFault::Full,
+        FaultKind::LyingFsync => disk::DiskFault::Lying,
+        FaultKind::FailingFsync => disk::DiskFault::Failing { index },
         _ => unreachable!("not a disk fault: {what:?}"),
     }
 }

@@ -4,8 +4,8 @@
 //! datagrams, and a system's fault only what its handler finds. Without those, a fault begins and ends, but tests nothing.
 
 use super::Core;
-use crate::action::Action;
 use crate::disk::Accesses;
+use crate::fault::FaultKind;
 use crate::ids::HostId;
 use crate::system_fault::Firing;
 
@@ -33,13 +33,13 @@ enum Medium {
 
 impl Core {
     /// Starts to watch the hosts of a fault, unless its kind acts by itself.
-    pub(super) fn watch_usage(&self, index: u32, kind: &Action, hosts: impl FnOnce() -> Vec<HostId>) {
+    pub(super) fn watch_usage(&self, index: u32, kind: &FaultKind, hosts: impl FnOnce() -> Vec<HostId>) {
         let count: Option<fn(Accesses) -> u64> = match kind {
-            Action::SlowDisk { .. } | Action::FailingFsync => Some(|accesses| accesses.fsyncs),
-            Action::FullDisk => Some(|accesses| accesses.writes),
+            FaultKind::SlowDisk { .. } | FaultKind::FailingFsync => Some(|accesses| accesses.fsyncs),
+            FaultKind::FullDisk => Some(|accesses| accesses.writes),
             // It also stops the kernel's writeback.
-            Action::LyingFsync => Some(|accesses| accesses.writes + accesses.fsyncs),
-            Action::DuplicatePackets { .. } | Action::ReorderPackets { .. } => None,
+            FaultKind::LyingFsync => Some(|accesses| accesses.writes + accesses.fsyncs),
+            FaultKind::DuplicatePackets { .. } | FaultKind::ReorderPackets { .. } => None,
             _ => return,
         };
         let medium = |host| match count {

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use fencepost_models::catalogue;
+use fencepost_models::harness::run::run_listing_messages;
 use serde_json::Value;
 
 use crate::hunt::{findings, json, run};
@@ -120,7 +121,7 @@ fn a_fault_can_delay_one_request_or_response() {
         );
         let scenario = fencepost_scenarios::Scenario::parse("held", "held.toml", &text).unwrap();
         let config = scenario.run_config(scenario.rows()[0], 0);
-        let (output, messages) = fencepost_models::harness::messages::run_listing_messages(&config);
+        let (output, messages) = run_listing_messages(&config);
         let sent_ns = messages.iter().find(|message| message.event == event).unwrap().time_ns;
         let is_hold =
             |entry: &&fencepost_checker::history::Entry| format!("{:?}", entry.event).contains("HoldMessage");

@@ -3,6 +3,8 @@
 #![allow(dead_code, reason = "each test file uses its part")]
 pub mod browser;
 pub mod review;
+#[cfg(target_os = "linux")]
+pub mod sandbox;
 pub mod schema;
 
 use std::fs;

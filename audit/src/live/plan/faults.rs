@@ -7,7 +7,6 @@ use fencepost_scenarios::definition::fault::strike::can_fire;
 use fencepost_scenarios::definition::fault::telling::in_words;
 use fencepost_scenarios::definition::fault::{Template, kinds};
 use fencepost_servers::server;
-use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Fault, FaultKind, Shape, Target, Trigger};
 
 use super::plain_row;
@@ -94,8 +93,8 @@ fn check(fault: &Template, subject: &Subject) -> Result<(), String> {
 }
 
 fn check_kind(fault: &Template, subject: &Subject) -> Result<(), String> {
-    use Action::{ClockStep, Cut, HoldMessage, Isolate, Kill, Partition, Pause, PowerOff, SlowLink};
-    match fault.kind.to_action() {
+    use FaultKind::{ClockStep, Cut, HoldMessage, Isolate, Kill, Partition, Pause, PowerOff, SlowLink};
+    match fault.kind.clone() {
         ClockStep { .. } if is_client(&fault.target) => Err(CLIENT_CLOCK.to_owned()),
         ClockStep { .. } => subject
             .server

@@ -1,8 +1,7 @@
 //! Triggers faults and selects their targets, by the same rules as the simulator.
 
 use fencepost_scenarios::definition::fault::scene::is_client;
-use fencepost_sim::action::Action;
-use fencepost_sim::fault::{Shape, Target, Trigger};
+use fencepost_sim::fault::{FaultKind, Shape, Target, Trigger};
 use fencepost_sim::{RngDomain, RngStream};
 
 use super::effects::Effect;
@@ -100,26 +99,26 @@ fn plan_effects(run: &Run<'_>, index: usize) -> Step<Vec<Effect>> {
     let fault = &run.config.faults[index];
     let mut random = RngStream::new(run.config.seed, RngDomain::Victims, index as u32);
     let mut victims = candidates(run, index, &fault.target)?;
-    let action = fault.kind.to_action();
-    let is_partition = matches!(action, Action::Partition { .. });
+    let kind = fault.kind.clone();
+    let is_partition = matches!(kind, FaultKind::Partition { .. });
     match &fault.target {
         Target::Some { share, .. } => victims.truncate(share.of(victims.len())),
         _ if is_partition => random.shuffle(&mut victims),
         _ => victims.truncate(1),
     }
     let each = |effect: &mut dyn FnMut(Node) -> Effect| victims.iter().copied().map(effect).collect();
-    Ok(match &action {
-        Action::Pause { .. } => each(&mut Effect::Pause),
-        Action::Kill => each(&mut Effect::Kill),
-        Action::PowerOff => each(&mut Effect::PowerOff),
-        Action::ClockStep { by_ns } => each(&mut |node| Effect::StepClock(node, *by_ns)),
-        Action::SlowLink { by_ns } => each(&mut |node| Effect::Slow(node, nanos(*by_ns))),
-        Action::HoldMessage { .. } => each(&mut Effect::HoldMessage),
-        Action::Isolate => {
+    Ok(match &kind {
+        FaultKind::Pause { .. } => each(&mut Effect::Pause),
+        FaultKind::Kill => each(&mut Effect::Kill),
+        FaultKind::PowerOff => each(&mut Effect::PowerOff),
+        FaultKind::ClockStep { by_ns } => each(&mut |node| Effect::StepClock(node, *by_ns)),
+        FaultKind::SlowLink { by_ns } => each(&mut |node| Effect::Slow(node, nanos(*by_ns))),
+        FaultKind::HoldMessage { .. } => each(&mut Effect::HoldMessage),
+        FaultKind::Isolate => {
             let all: Vec<Node> = run.nodes.iter().map(|(node, _)| *node).collect();
             cuts_between(&victims, &all, true)
         }
-        Action::Cut { to, both_ways } => {
+        FaultKind::Cut { to, both_ways } => {
             let mut others = candidates(run, index, to)?;
             if let Target::Some { share, .. } = to {
                 // The victims come from the other end, so that two shares of a role overlap least.
@@ -127,7 +126,7 @@ fn plan_effects(run: &Run<'_>, index: usize) -> Step<Vec<Effect>> {
             }
             cuts_between(&victims, &others, *both_ways)
         }
-        Action::Partition { shape } => {
+        FaultKind::Partition { shape } => {
             let minority = if *shape == Shape::One { victims.len().min(1) } else { victims.len() / 2 };
             // The bridge is the node between the two sides, and keeps its links to both.
             let majority = victims.get(minority + usize::from(*shape == Shape::Bridge)..).unwrap_or_default();

@@ -5,8 +5,7 @@ use fencepost_reports::wording::listed;
 use fencepost_scenarios::definition::fault::Template;
 use fencepost_scenarios::definition::fault::scene::is_client;
 use fencepost_scenarios::screen::grouping::group;
-use fencepost_sim::action::Action;
-use fencepost_sim::fault::{Share, Target};
+use fencepost_sim::fault::{FaultKind, Share, Target};
 use fencepost_sim::system_fault::SystemKind;
 
 use crate::hunt::Counterexample;
@@ -23,8 +22,8 @@ pub(super) fn condition(example: &Counterexample) -> String {
 
 /// Returns a fault as a clause that can follow "if".
 fn event(fault: &Template) -> String {
-    use Action as A;
-    let predicate = match fault.kind.to_action() {
+    use FaultKind as A;
+    let predicate = match fault.kind.clone() {
         A::HoldMessage { .. } => return "the network delays a message".to_owned(),
         A::Cut { .. } | A::Isolate | A::Flap { .. } | A::Partition { .. } => {
             return "the network is partitioned".to_owned();
@@ -44,9 +43,9 @@ fn event(fault: &Template) -> String {
         A::FullDisk => "has a full disk",
         A::LyingFsync | A::FailingFsync => "has a disk that does not sync",
         A::RestoreBackup => "is restored from a backup",
-        A::System(SystemKind::Flush) => "is flushed",
-        A::System(SystemKind::SlotMigration) => "migrates the lock's slot",
-        A::System(SystemKind::AbandonedMigration) => "abandons a migration of the lock's slot",
+        A::System { name: SystemKind::Flush } => "is flushed",
+        A::System { name: SystemKind::SlotMigration } => "migrates the lock's slot",
+        A::System { name: SystemKind::AbandonedMigration } => "abandons a migration of the lock's slot",
     };
     let many = if matches!(fault.target, Target::Some { share: Share::Majority | Share::All, .. }) {
         "more than one"

@@ -9,7 +9,6 @@ mod system;
 use std::mem::discriminant;
 
 use fencepost_input::key::{Key, Value};
-use fencepost_sim::action::Action;
 use fencepost_sim::fault::{FaultKind as Effect, PauseCause, Shape, Target};
 
 use super::keys::{DURATION, FAULT, LASTS_NEEDED};
@@ -82,10 +81,10 @@ pub fn named(name: &str) -> Option<&'static FaultKindInfo> {
 
 /// Returns the table entry for a fault.
 pub fn of<N>(what: &Effect<N>) -> &'static FaultKindInfo {
-    let wanted = Action::from(what.map(&mut |_| ()));
-    let is_same = |kind: &&FaultKindInfo| match Action::from(kind.kind.map(&mut |_| ())) {
+    let wanted = what.map(&mut |_| ());
+    let is_same = |kind: &&FaultKindInfo| match kind.kind.map(&mut |_| ()) {
         // The faults of all systems share one variant, so its content must be compared too.
-        listed @ Action::System(_) => listed == wanted,
+        listed @ Effect::System { .. } => listed == wanted,
         listed => discriminant(&listed) == discriminant(&wanted),
     };
     all().find(is_same).expect("every fault kind is in the table")

@@ -11,7 +11,6 @@ use fencepost_models::catalogue::advice::why_ignored;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
 use fencepost_models::workload::Pace;
-use fencepost_sim::action::Action;
 use fencepost_sim::fault::{Fault, FaultKind};
 
 use crate::definition::fault::kinds::is_in_network;
@@ -158,8 +157,7 @@ pub fn extent_ns(fault: &Fault) -> i64 {
 /// Returns the longest delay of a held message, or `u64::MAX` if one is held for good. This reads the schedule, because
 /// the history omits a delivery if the connection closed first.
 pub(crate) fn longest_hold_ns(config: &RunConfig) -> u64 {
-    let holds =
-        config.faults.iter().filter(|fault| matches!(fault.kind.to_action(), Action::HoldMessage { .. }));
+    let holds = config.faults.iter().filter(|fault| matches!(fault.kind, FaultKind::HoldMessage { .. }));
     holds.map(|fault| fault.duration_ns.map_or(u64::MAX, i64::unsigned_abs)).max().unwrap_or(0)
 }
 

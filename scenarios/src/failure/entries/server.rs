@@ -6,7 +6,6 @@
 use fencepost_input::quantity::MS;
 use fencepost_models::base::fault_targets::SERVERS;
 use fencepost_models::systems::redis::flush::FLUSH as FLUSH_FAULT;
-use fencepost_sim::action::Action;
 use fencepost_sim::fault::FaultKind;
 
 use super::SAFE_TO_REPEAT;
@@ -37,7 +36,7 @@ pub(crate) static FLUSH: Failure = Failure {
     ],
     applies: |stage| (FLUSH_FAULT.is_of)(stage.lock().family.fault_targets),
     staging: Some(|stage| {
-        let flush = Action::System(FLUSH_FAULT.kind).into_kind();
+        let flush = FaultKind::System { name: FLUSH_FAULT.kind };
         vec![stage.fault(stage.contended_load(), flush, stage.servers(), stage.soon_after_grant(), None)]
     }),
     removal: Removal::Controlled,

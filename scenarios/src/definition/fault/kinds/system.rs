@@ -5,7 +5,6 @@ use std::sync::LazyLock;
 
 use fencepost_models::catalogue::system_fault;
 use fencepost_models::harness::system_fault::SystemFault;
-use fencepost_sim::action::Action;
 use fencepost_sim::fault::FaultKind;
 use fencepost_sim::system_fault::SystemKind;
 
@@ -14,7 +13,7 @@ use super::{End, FaultKindInfo, Needs};
 pub(super) static KINDS: LazyLock<Vec<FaultKindInfo>> = LazyLock::new(|| {
     let describe = |fault: &SystemFault| FaultKindInfo {
         name: fault.kind.name(),
-        kind: Action::System(fault.kind).into_kind(),
+        kind: FaultKind::System { name: fault.kind },
         words: &[],
         needs_one: false,
         needs: Needs::ANode,

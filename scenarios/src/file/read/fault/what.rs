@@ -3,7 +3,6 @@
 use fencepost_input::diagnostic::Problem;
 use fencepost_input::key::Key;
 use fencepost_input::quantity::Span;
-use fencepost_sim::action::Action;
 use fencepost_sim::fault::{FaultKind, Target};
 
 use super::FaultParser;
@@ -23,19 +22,20 @@ impl FaultParser<'_, '_, '_> {
         }
         // `map` cannot fail, so an invalid number becomes a 0, and the result is discarded at the end.
         let mut is_complete = true;
-        let what = kind.kind.map(&mut |key| {
+        let mut what = kind.kind.map(&mut |key| {
             let number = self.number(key);
             is_complete &= number.is_some();
             number.unwrap_or_else(|| Number::within(Span::exactly(0)))
         });
         // The indices follow the order of `words` in the table of kinds.
         let words = kind.words;
-        let mut action = Action::from(what);
-        match &mut action {
-            Action::Pause { cause } => self.choose(&words[0], "cause of a pause", CAUSES, cause)?,
-            Action::Partition { shape } => self.choose(&words[0], "shape of a partition", SHAPES, shape)?,
-            Action::HoldMessage { to } => *to = self.other_end(&words[0])?,
-            Action::Cut { to, both_ways } => {
+        match &mut what {
+            FaultKind::Pause { cause } => self.choose(&words[0], "cause of a pause", CAUSES, cause)?,
+            FaultKind::Partition { shape } => {
+                self.choose(&words[0], "shape of a partition", SHAPES, shape)?
+            }
+            FaultKind::HoldMessage { to } => *to = self.other_end(&words[0])?,
+            FaultKind::Cut { to, both_ways } => {
                 if let Some(entry) = self.section.take(&words[1]) {
                     *both_ways = self.reader.boolean(&entry)?;
                 }
@@ -43,7 +43,7 @@ impl FaultParser<'_, '_, '_> {
             }
             _ => {}
         }
-        is_complete.then(|| action.into_kind())
+        is_complete.then_some(what)
     }
 
     /// Reads one of `names` into `chosen`, which is left unchanged if the key is absent.

@@ -6,7 +6,7 @@ use std::process::Command;
 use fencepost_scenarios::failure::checks::Check;
 use serde_json::Value;
 
-use super::{Sandbox, assert_says};
+use crate::support::sandbox::{Sandbox, assert_says};
 
 /// The variants of `tests/audit/planted.py` with a defect or a weakness, and the checks that each must fail.
 const PLANTED: &[(&str, &[&str])] = &[

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use super::{Sandbox, assert_says, nonzero};
+use crate::support::sandbox::{Sandbox, assert_says, nonzero};
 
 const PAUSE: &str =
     "live gc-pause --workload ledger --fence off --fence cas --set jobs=2 --set pause=25s --seeds 2";

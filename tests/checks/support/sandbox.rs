@@ -1,27 +1,4 @@
-//! `fencepost live`. The tests assert outcomes with wide timing margins, and that every command cleans up.
-
-#![cfg(target_os = "linux")]
-
-mod addresses;
-mod audit_stores;
-mod consensus;
-mod effects;
-mod evidence;
-mod job_fixes;
-mod job_frameworks;
-mod job_search;
-mod job_setup;
-mod job_sources;
-mod jobs;
-mod known_failures;
-mod library_table;
-mod own_service;
-mod planted;
-mod refusals;
-mod report_card;
-mod secrets;
-mod servers;
-mod validation;
+//! Runs a command that starts real processes, and checks that it leaves none behind.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -31,13 +8,13 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::support::{Ran, names_in, program, send};
+use super::{Ran, names_in, program, send};
 
 /// A working directory with its own `TMPDIR`, by which leftover files and processes are recognised.
-struct Sandbox(PathBuf);
+pub struct Sandbox(pub PathBuf);
 
 impl Sandbox {
-    fn new(name: &str) -> Sandbox {
+    pub fn new(name: &str) -> Sandbox {
         // Other users, such as PostgreSQL's, may be unable to reach the target directory.
         let sandbox = Sandbox(std::env::temp_dir().join(format!("live-test-{}-{name}", std::process::id())));
         fs::create_dir_all(sandbox.path("tmp")).unwrap();
@@ -45,16 +22,16 @@ impl Sandbox {
         sandbox
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    pub fn path(&self, name: &str) -> PathBuf {
         self.0.join(name)
     }
 
-    fn read(&self, name: &str) -> String {
+    pub fn read(&self, name: &str) -> String {
         fs::read_to_string(self.path(name)).unwrap()
     }
 
     /// Writes `own.toml`: two clients with one job each, a lease of 1 s, and these faults.
-    fn write_scenario(&self, lock: &str, work: &str, faults: &str) {
+    pub fn write_scenario(&self, lock: &str, work: &str, faults: &str) {
         let text = format!(
             "format = 1\ntitle = 'Own'\ndescription = 'Own'\nlocks = ['{lock}']\nworkloads = ['ledger']\nfences = ['off']\n\
              parameters = {{ clients = 2, jobs = 1, lease = '1s', work = '{work}' }}\nfaults = [{faults}]"
@@ -62,14 +39,14 @@ impl Sandbox {
         fs::write(self.path("own.toml"), text).unwrap();
     }
 
-    fn command(&self, line: &str) -> Command {
+    pub fn command(&self, line: &str) -> Command {
         let mut command = program(&line.split_whitespace().collect::<Vec<_>>());
         command.current_dir(&self.0).env("TMPDIR", self.path("tmp"));
         command
     }
 
     #[track_caller]
-    fn run(&self, mut command: Command, code: i32) -> Ran {
+    pub fn run(&self, mut command: Command, code: i32) -> Ran {
         let ran = Ran::of(command.output().unwrap());
         assert_eq!(ran.code, code, "{}{}", ran.stdout, ran.stderr);
         self.assert_clean();
@@ -77,13 +54,13 @@ impl Sandbox {
     }
 
     #[track_caller]
-    fn json(&self, mut command: Command, code: i32) -> Value {
+    pub fn json(&self, mut command: Command, code: i32) -> Value {
         command.args(["--json", "-"]);
         serde_json::from_str(&self.run(command, code).stdout).unwrap()
     }
 
     /// Sends `signal` during the second pause of a client, and returns the JSON results.
-    fn interrupt(&self, mut command: Command, signal: &str) -> Value {
+    pub fn interrupt(&self, mut command: Command, signal: &str) -> Value {
         let child =
             command.args(["--json", "-"]).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         let saw_pauses =
@@ -95,7 +72,7 @@ impl Sandbox {
         serde_json::from_str(&ran.stdout).unwrap()
     }
 
-    fn has_paused_process(&self) -> bool {
+    pub fn has_paused_process(&self) -> bool {
         let is_stopped = |process: &PathBuf| {
             fs::read_to_string(process.join("status")).is_ok_and(|status| status.contains("(stopped)"))
         };
@@ -103,7 +80,7 @@ impl Sandbox {
     }
 
     /// Returns the `/proc` entries of the processes that work in the sandbox or below it.
-    fn processes(&self) -> Vec<PathBuf> {
+    pub fn processes(&self) -> Vec<PathBuf> {
         let is_inside =
             |process: &Path| fs::read_link(process.join("cwd")).is_ok_and(|cwd| cwd.starts_with(&self.0));
         let processes = fs::read_dir("/proc").unwrap().flatten().map(|entry| entry.path());
@@ -111,7 +88,7 @@ impl Sandbox {
     }
 
     #[track_caller]
-    fn assert_clean(&self) {
+    pub fn assert_clean(&self) {
         assert_eq!(names_in(&self.path("tmp")), [""; 0]);
         assert!(eventually(5, || self.processes().is_empty()), "{:?}", self.processes());
     }
@@ -124,7 +101,7 @@ impl Drop for Sandbox {
 }
 
 /// Waits until a condition holds three times in a row, since a process that is being killed is also briefly stopped.
-fn eventually(seconds: u64, holds: impl Fn() -> bool) -> bool {
+pub fn eventually(seconds: u64, holds: impl Fn() -> bool) -> bool {
     let (started, mut streak) = (Instant::now(), 0);
     while streak < 3 {
         streak = if holds() { streak + 1 } else { 0 };
@@ -137,12 +114,12 @@ fn eventually(seconds: u64, holds: impl Fn() -> bool) -> bool {
 }
 
 /// Returns whether each row has a nonzero value at a JSON pointer.
-fn nonzero(document: &Value, pointer: &str) -> Vec<bool> {
+pub fn nonzero(document: &Value, pointer: &str) -> Vec<bool> {
     document["rows"].as_array().unwrap().iter().map(|row| row.pointer(pointer).unwrap() != 0).collect()
 }
 
 #[track_caller]
-fn assert_says(text: &str, expected: &[&str]) {
+pub fn assert_says(text: &str, expected: &[&str]) {
     let unwrapped = text.split_whitespace().collect::<Vec<_>>().join(" ");
     for words in expected {
         assert!(unwrapped.contains(words), "{words:?} is missing in\n{text}");

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 
 use super::{Process, Recovery, assert_agrees, free_ports, simulate};
-use crate::live::{Sandbox, eventually};
+use crate::support::sandbox::{Sandbox, eventually};
 
 const SERVERS: usize = 3;
 

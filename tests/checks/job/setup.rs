@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use super::jobs::{ROOT, audit};
-use super::{Sandbox, assert_says};
+use super::verdicts::{ROOT, audit};
+use crate::support::sandbox::{Sandbox, assert_says};
 
 const POSTGRES_DUMP: &str = r"\restrict k
 SET no_such_timeout = 0;

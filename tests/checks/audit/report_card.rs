@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use fencepost_scenarios::design::Design;
 use serde_json::Value;
 
-use super::{Sandbox, assert_says, eventually};
+use crate::support::sandbox::{Sandbox, assert_says, eventually};
 use crate::support::schema::{assert_described, published};
 use crate::support::{Ran, send};
 

@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use super::{Sandbox, assert_says, eventually};
+use crate::support::sandbox::{Sandbox, assert_says, eventually};
 use crate::support::schema::{assert_described, published};
 use crate::support::{Ran, send};
 

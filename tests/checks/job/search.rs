@@ -6,8 +6,8 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use super::jobs::{ROOT, audit};
-use super::{Sandbox, assert_says};
+use super::verdicts::{ROOT, audit};
+use crate::support::sandbox::{Sandbox, assert_says};
 
 /// Returns a sandbox whose `schema.sql` has a plan with a limit, and then some more SQL.
 fn with_plan(name: &str, limit: u32, more: &str) -> Sandbox {

@@ -9,8 +9,8 @@ use std::process::Command;
 use serde_json::json;
 
 use super::addresses::unprivileged;
-use super::jobs::audit;
-use super::{Sandbox, assert_says};
+use super::verdicts::audit;
+use crate::support::sandbox::{Sandbox, assert_says};
 
 /// One request, which makes a shell command a job that can be tested.
 const REQUEST: &str = "redis-cli -p $REDIS_PORT INCR runs";

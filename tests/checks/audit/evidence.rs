@@ -5,7 +5,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use super::{Sandbox, assert_says, nonzero};
+use crate::support::sandbox::{Sandbox, assert_says, nonzero};
 use crate::support::{Ran, names_in};
 
 /// Pauses the first holder until the second is at work, while a third client waits.

@@ -15,7 +15,7 @@ use fencepost_models::harness::run::run;
 
 use super::relay::Relay;
 use super::{Line, Process, Recovery, assert_agrees, free_ports, simulate};
-use crate::live::{Sandbox, eventually};
+use crate::support::sandbox::{Sandbox, eventually};
 
 /// Debian's archives name their dependencies.
 const CLASS_PATH: &str = "/usr/share/java/curator-recipes.jar:/usr/share/java/slf4j-nop.jar:.";

@@ -5,7 +5,7 @@ use std::sync::{Mutex, PoisonError};
 
 use serde_json::Value;
 
-use super::{Sandbox, assert_says};
+use crate::support::sandbox::{Sandbox, assert_says};
 
 /// An audit runs many servers at once, and would make another one late.
 static MACHINE: Mutex<()> = Mutex::new(());

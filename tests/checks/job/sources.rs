@@ -4,8 +4,8 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use super::jobs::{ROOT, audit, audit_with_fixes};
-use super::{Sandbox, assert_says};
+use super::verdicts::{ROOT, audit, audit_with_fixes};
+use crate::support::sandbox::{Sandbox, assert_says};
 
 /// Audits a job of `tests/jobs/runtimes`, and checks that its numbered steps are at the lines marked `read` and
 /// `write`. Returns the report.

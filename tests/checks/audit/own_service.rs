@@ -4,7 +4,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use super::{Sandbox, assert_says, nonzero};
+use crate::support::sandbox::{Sandbox, assert_says, nonzero};
 use crate::support::schema::{assert_described, scenario_schema};
 use crate::support::{Ran, names_in};
 

@@ -4,7 +4,7 @@ use fencepost_audit::{Plan, Subject};
 use fencepost_scenarios::definition::selection::RowFilter;
 use fencepost_scenarios::file::builtin;
 
-use super::{Sandbox, assert_says};
+use crate::support::sandbox::{Sandbox, assert_says};
 
 #[test]
 fn what_cannot_run_is_refused_with_the_reason() {

@@ -1,7 +1,7 @@
 //! `fencepost audit --job`, on web frameworks whose middleware keeps sessions and rate limits on the audit's servers.
 
-use super::jobs::ROOT;
-use super::{Sandbox, assert_says};
+use super::verdicts::ROOT;
+use crate::support::sandbox::{Sandbox, assert_says};
 
 /// Audits both job files of an example, of which only the broken one may hand out the coupon twice. Its report
 /// must lead past the middleware, to the handler in `source_file`.

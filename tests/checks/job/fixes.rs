@@ -5,8 +5,8 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use super::jobs::{ROOT, audit_with_fixes};
-use super::{Sandbox, assert_says};
+use super::verdicts::{ROOT, audit_with_fixes};
+use crate::support::sandbox::{Sandbox, assert_says};
 use crate::support::schema::{assert_described, published};
 use crate::support::send;
 

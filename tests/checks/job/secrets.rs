@@ -5,9 +5,9 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use super::jobs::audit;
-use super::{Sandbox, assert_says};
+use super::verdicts::audit;
 use crate::support::Ran;
+use crate::support::sandbox::{Sandbox, assert_says};
 
 const FORMATS: &str = "--json a.json --junit a.xml --markdown a.md --report a.html";
 const FILES: [&str; 4] = ["a.json", "a.xml", "a.md", "a.html"];

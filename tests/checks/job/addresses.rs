@@ -9,8 +9,8 @@ use std::process::{Command, Stdio};
 
 use serde_json::json;
 
-use super::jobs::audit;
-use super::{Sandbox, assert_says, eventually};
+use super::verdicts::audit;
+use crate::support::sandbox::{Sandbox, assert_says, eventually};
 use crate::support::schema::{assert_described, published};
 
 /// The user and group ID of `nobody`.

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::Sandbox;
+use crate::support::sandbox::Sandbox;
 
 const TABLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/data/validation.csv");
 

@@ -1,6 +1,6 @@
 """Maps the paths of a change to the checks that they can affect. `.ci/check` runs those.
 
-A test is selected by a regular expression for `PACKAGE TEST`, such as `^fencepost live::`.
+A test is selected by a regular expression for `PACKAGE TEST`, such as `^fencepost job::`.
 """
 
 from __future__ import annotations
@@ -51,92 +51,70 @@ def full(names: str) -> Needs:
 
 ROOT_TESTS = Needs(tests=frozenset(["^fencepost "]))
 REAL_SERVERS = steps("hidden live audit") | full("live job_audits")
-LIBRARY = steps("docs")
 # These subjects run commands of every kind.
-ANY_COMMAND = subjects("cli manual released")
+ANY_COMMAND = subjects("cli manual released") | steps("docs")
+# The tests of a custom lock, and the examples.
+CUSTOM_LOCKS = Needs(tests=frozenset([r"^fencepost ((defects|names):.*|\w+)$"]))
 
-# Each of these includes the crates that depend on it.
-COMMAND_LINE = ROOT_TESTS | REAL_SERVERS | LIBRARY | steps("tools browser") | full("all_seeds")
-REPORTS = COMMAND_LINE | crates("reports web") | full("fresh_seeds web")
-LIVE = crates("live") | subjects("live") | ANY_COMMAND | REAL_SERVERS | LIBRARY | steps("tools") | full("libraries")
-LOGS = crates("logs live reports") | subjects("logs live html incidents::logs review::sizing") | ANY_COMMAND | LIBRARY
-LOGS |= REAL_SERVERS | steps("browser") | full("fresh_seeds benches")
-SCENARIOS = REPORTS | LIVE | crates("scenarios") | full("benches madsim")
-MODELS = SCENARIOS | crates("models")
-CHECKER = MODELS | crates("checker")
+# What a crate needs beyond its own tests and those of the crates that depend on it.
+CRATES = {
+    "sim": full("kernel"),
+    "linear": Needs(),
+    "checker": Needs(),
+    "models": Needs(),
+    "input": Needs(),
+    "reports": Needs(),
+    "servers": Needs(),
+    "logs": subjects("logs html audit symptom::logs review::sizing") | steps("browser") | full("fresh_seeds benches live"),
+    "scenarios": ROOT_TESTS | steps("tools browser") | full("all_seeds fresh_seeds benches madsim"),
+    "review": subjects("review symptom hunt html") | CUSTOM_LOCKS | steps("tools browser") | full("all_seeds benches live"),
+    "job": subjects("job") | steps("audit") | full("live job_audits"),
+    "audit": subjects("audit symptom") | steps("hidden live audit tools") | full("live libraries"),
+    "web": steps("clippy") | full("web"),
+}
 
 
-def output_of(modules: str, needs: Needs) -> tuple[str, Needs]:
-    """Returns the rule for modules of `reports` that only some commands print."""
-    patterns = " ".join(f"reports/src/{module}.rs reports/src/{module}/*" for module in modules.split())
-    return patterns, needs | crates("reports") | ANY_COMMAND | LIBRARY
+@cache
+def of_crate(name: str) -> Needs:
+    """Returns what a change to a crate needs. The manifests say which crates depend on it."""
+    needs = crates(name) | CRATES[name] | ANY_COMMAND
+    for other in CRATES:
+        if f"\nfencepost-{name}." in (ROOT / other / "Cargo.toml").read_text(encoding="utf-8"):
+            needs |= of_crate(other)
+    return needs
 
 
 # The first pattern that matches a path applies, and `*` also matches a slash.
 # `None` selects everything, as does a path that matches no pattern.
 RULES = [
-    ("*Cargo.toml *Cargo.lock", None),
-    ("sim/src/*", MODELS | crates("sim") | full("kernel")),
-    ("linear/src/*", CHECKER | LOGS | crates("linear")),
-    ("checker/src/*", CHECKER),
-    ("models/src/*", MODELS),
-    ("scenarios/src/* scenarios/data/* scenarios/files/* scenarios/matrix/*", SCENARIOS),
-    ("logs/src/*", LOGS),
-    ("audit/adapters/go/* audit/adapters/java/*", LIVE | full("modules")),
-    # A diagnosis offers an audit if the library has an adapter.
-    ("live/src/adapter.rs live/src/adapter/*", LIVE | subjects("incidents")),
-    ("live/src/* audit/adapters/*", LIVE),
-    output_of("audit job junit/audit junit/live terminal/audit", subjects("live") | REAL_SERVERS | full("libraries")),
-    output_of("incident", subjects("incidents") | full("all_seeds live")),
-    output_of("lesson terminal/lesson page/lessons", subjects("replay html") | steps("browser") | full("web")),
-    output_of("fitness terminal/matrix page/matrix", subjects("hunt html") | steps("browser") | full("all_seeds")),
-    output_of("terminal/check", subjects("logs live html incidents::logs") | full("live")),
-    output_of("terminal/vary terminal/settings page/sweep", subjects("scenarios html") | steps("browser")),
-    ("reports/recipes/*", REPORTS | crates("live")),
-    ("reports/src/* reports/templates/*", REPORTS),
-    ("src/*", COMMAND_LINE),
+    ("*Cargo.toml *Cargo.lock *build.rs", None),
+    ("audit/adapters/go/* audit/adapters/java/*", of_crate("audit") | full("modules")),
+    ("src/*", ROOT_TESTS | REAL_SERVERS | steps("docs tools browser") | full("all_seeds")),
     ("web/tests/* web/benches/*", full("web")),
     ("web/book web/repository_links.py", full("book")),
-    ("web/*", crates("web") | steps("clippy docs") | full("web")),
-    # Tests, and the files that they read. A step that a test's prefix selects is added by `of_tests_in`.
-    ("sim/tests/*", crates("sim")),
-    ("linear/tests/*", crates("linear")),
-    ("logs/tests/*", crates("logs")),
-    ("checker/tests/*", crates("checker")),
-    ("models/tests/*", crates("models")),
-    ("scenarios/tests/*", crates("scenarios")),
-    ("reports/tests/*", crates("reports")),
+    # A step that a test's prefix selects is added by `of_tests_in`.
+    *((f"{name}/tests/*", crates(name)) for name in CRATES),
+    *((f"{name}/*", of_crate(name)) for name in CRATES),
     ("tests/checks/main.rs tests/checks/support/*", ROOT_TESTS | REAL_SERVERS | steps("tools browser")),
     ("tests/checks/snapshots/* tests/custom_lock/*", ROOT_TESTS),
-    ("tests/checks/audit.rs tests/checks/live/*", subjects("live") | REAL_SERVERS),
     *(
-        (f"tests/checks/{subject}.rs tests/checks/{subject}/*", subjects(subject))
-        for subject in [
-            "cli",
-            "html",
-            "hunt",
-            "incidents",
-            "logs",
-            "manual",
-            "released",
-            "replay",
-            "review",
-            "scenarios",
-        ]
+        (f"tests/checks/{file.name} tests/checks/{file.stem}/*", subjects(file.stem))
+        for file in (ROOT / "tests/checks").glob("*.rs")
     ),
     ("tests/checks/*", None),
-    ("tests/audit/* tests/jobs/* tests/live/* tests/recipes/*", crates("live") | subjects("live") | REAL_SERVERS),
-    ("tests/released/*", subjects("released live hunt::saved_findings") | full("job_audits")),
-    ("tests/*", ROOT_TESTS | crates("reports") | steps("browser") | full("all_seeds")),
+    ("tests/jobs/*", crates("job") | CRATES["job"]),
+    ("tests/audit/* tests/live/* tests/recipes/*", crates("audit") | CRATES["audit"]),
+    ("tests/released/*", subjects("released audit job hunt::saved_findings") | full("job_audits")),
+    ("tests/*", ROOT_TESTS | crates("scenarios") | steps("browser") | full("all_seeds")),
     ("examples/re*.toml", ROOT_TESTS | crates("scenarios")),
     ("examples/*", ROOT_TESTS | REAL_SERVERS | steps("tools")),
     # The manual. The tests that quote a page are added by `of_readers`.
-    ("docs/*.schema.json", ROOT_TESTS | crates("scenarios") | steps("audit") | full("book")),
+    ("docs/schemas/*", ROOT_TESTS | crates("scenarios") | steps("audit") | full("book")),
     (
         "docs/github-workflow.yml deploy/github-hunt.yml .github/workflows/*",
         subjects("manual::pages") | full("workflow"),
     ),
-    ("docs/reproductions/*", subjects("manual::pages live::known_failures") | full("libraries")),
+    ("docs/reproductions/*", subjects("manual::pages audit::known_failures") | full("libraries")),
     ("docs/causes.md", subjects("manual symptom::page") | full("book")),
     ("README.md docs/*", subjects("manual") | full("book")),
     ("*.md LICENSE-*", subjects("manual::pages")),
@@ -225,7 +203,7 @@ def of_tests_in(path: str) -> Needs:
 def of_readers(path: str) -> Needs:
     """Selects the tests that name a file, since they can be in any crate."""
     needs = Needs()
-    if matches(path, "README.md docs/* examples/* reports/tests/*.rs tests/checks/support/*"):
+    if matches(path, "README.md docs/* examples/* audit/tests/*.rs tests/checks/support/*"):
         for source in sources_with(Path(path).name + '"'):
             needs |= tests_in(source)
     return needs
@@ -295,7 +273,7 @@ def closing(needs: Needs | None) -> str:
 
 
 def describe_tests(patterns: frozenset[str]) -> str:
-    """Lists the patterns that no other one includes, as `live` for a crate and `fencepost live::` for a subject."""
+    """Lists the patterns that no other one includes, as `job` for a crate and `fencepost job::` for a subject."""
     names = {pattern[1:].replace("[-a-z]*", "") for pattern in patterns}
     widest = [name for name in names if not any(name != other and name.startswith(other) for other in names)]
     return ", ".join(sorted(name.strip().removesuffix("::").replace(" ", "::") for name in widest)) or "none"

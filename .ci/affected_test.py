@@ -4,6 +4,7 @@ import re
 import unittest
 
 from affected import (
+    CRATES,
     LINTERS,
     MARKS,
     ROOT,
@@ -17,7 +18,6 @@ from affected import (
     snapshot_prefixes,
 )
 
-CRATES = ["sim", "linear", "logs", "checker", "models", "scenarios", "reports", "live", "web"]
 ALL_RULES = [needs for _, needs in RULES + LINTERS + MARKS if needs]
 
 
@@ -53,8 +53,12 @@ class MapTest(unittest.TestCase):
             for used in [crate, *re.findall(r"^fencepost-(\w+)", manifest, re.MULTILINE)]:
                 self.assertTrue(selects(known(f"{used}/src/lib.rs"), f"fencepost-{crate} test"), f"{used}, {crate}")
 
+    def test_the_job_audit_and_the_log_checker_depend_on_no_model(self) -> None:
+        for crate in ["job", "logs", "reports"]:
+            self.assertFalse(selects(known("models/src/lib.rs"), f"fencepost-{crate} test"), crate)
+
     def test_an_unknown_path_selects_everything(self) -> None:
-        for path in ["new/lib.rs", "live/Cargo.toml", "live/build.rs", "tests/checks/new.rs", ".ci/gate", "build.rs"]:
+        for path in ["new/lib.rs", "job/Cargo.toml", "job/build.rs", "tests/checks/new.rs", ".ci/gate", "build.rs"]:
             self.assertIsNone(needs_of(path), path)
 
     def test_a_page_selects_the_tests_that_quote_it(self) -> None:

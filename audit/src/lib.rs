@@ -1,14 +1,10 @@
-//! Runs scenarios on real servers and real lock libraries.
+//! Tests real lock libraries on real servers.
 //!
-//! A [`Plan`] scales a scenario for one [`Subject`]. [`Plan::control`] tests the client without faults, and
-//! a [`Batch`] records the runs and checks their histories like those of a simulation.
+//! - [`library`] is `fencepost audit`, which injects a fault at each of a library's requests.
+//! - [`live`] is `fencepost live`, which runs a scenario and checks its histories like those of a simulation.
+//!
+//! Both drive the library through an [`adapter`], and connect it to the servers of a [`Subject`].
 
-// The layers, from the bottom:
-//   1. process, intercept, wire, tap, proxy, server and adapter
-//   2. subject and plan
-//   3. testbed
-//   4. control and run
-//   5. measure, audit and job
 pub mod adapter;
 mod error;
 pub mod library;

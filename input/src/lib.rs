@@ -2,6 +2,8 @@
 //!
 //! Every command uses it, so it knows neither a model nor a command.
 
+#![allow(missing_docs, reason = "only the workspace uses this crate, and the root exports nothing of it")]
+
 pub mod bound;
 pub mod cron;
 pub mod diagnostic;

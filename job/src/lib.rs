@@ -20,6 +20,7 @@
 //!
 //! # Modules
 //!
+//! - `settings` has the job's flags and its file, `result` the verdict as plain data, and `report` its words.
 //! - `attempt` conducts one audit. It runs the search for each of the job's `variants`, and `repetition` runs
 //!   it again on the data of earlier runs. `memory` checks that a service's cache has hidden nothing.
 //! - `search` chooses the runs, and gets them from a `runner`: real servers, or a `recording`.

@@ -2,7 +2,7 @@
 //!
 //! The audit runs two instances of the job, A and B, under each [`Condition`], such as a reordering of their
 //! requests or an expired lease. A run fails if its result equals that of no *serial* run, in which one
-//! instance follows the other. `fencepost-live` fills in a [`JobAudit`], and `fencepost-reports` prints it.
+//! instance follows the other. The search fills in a [`JobAudit`], and `report` prints it.
 //! The only decision made here is the [exit status](JobAudit::exit).
 
 pub mod contact;

@@ -20,7 +20,7 @@ use crate::operation::Operation;
 ///     type State = u64;
 ///     type Action = Option<u64>;
 ///
-///     fn start(&self) -> u64 {
+///     fn init(&self) -> u64 {
 ///         0
 ///     }
 ///

@@ -31,6 +31,7 @@ pub struct View {
 }
 
 impl View {
+    /// Renders a block for the terminal.
     pub fn render(self, block: Block) -> String {
         terminal::render(&[block], self.width, self.colour)
     }

@@ -1,18 +1,14 @@
-//! Words and renders the results of scenarios, replays, reviews, hunts, diagnoses and audits.
+//! The parts from which every command builds its report. This crate knows no command, and never simulates.
 //!
-//! The verdicts come from `fencepost-scenarios`, and this crate puts them into words. A command builds a
-//! document of plain text, and one writer for each format renders it: terminal, Markdown, HTML or JUnit XML.
-//! The command line writes the files.
+//! A command builds a [`document`] of plain text, and [`render`] has one writer for each format: terminal, Markdown,
+//! HTML or JUnit XML. The command line writes the files.
 //!
-//! - [`story`]: the narrative of one run, independent of the format;
-//! - [`cluster`]: the state of every node in one run, and their messages;
-//! - [`lesson`]: a run paired with the same seed under one change;
-//! - [`review`]: the content of a design review, for every format;
-//! - [`audit`]: the report card of a real lock library;
-//! - [`page`](mod@page): self-contained HTML reports;
-//! - [`terminal`]: tables, verdicts and narratives for a terminal;
-//! - [`junit`](mod@junit) and [`github`]: a suite's outcome for CI systems;
-//! - [`perfetto`]: a run for trace viewers.
+//! - [`exit`], [`verdict`], [`status`] and [`signal`] are the kinds of result that commands share.
+//! - [`numbers`] and [`wording`] format their values.
+//! - [`scene`] extracts a timeline from a history, and [`page`] draws it inside an HTML frame.
+//! - [`recipe`] has the code of a fence for each [`storage`] system.
+
+#![allow(missing_docs, reason = "only the workspace uses this crate, and the root exports nothing of it")]
 
 pub mod document;
 pub mod exit;

@@ -1,6 +1,6 @@
 //! Recipes: the code and the steps with which an engineer implements a fence in a storage system.
 //!
-//! The code is in the crate's `recipes` directory. `fencepost-live` executes every file, on a real server if
+//! The code is in the crate's `recipes` directory. `fencepost-audit` executes every file, on a real server if
 //! there is one. Python fragments end in `.py.txt`, because the linters would reject them as modules.
 
 /// Returns the [`Code`] that consists of the given files.

@@ -324,4 +324,12 @@ mod tests {
         let disk = parts.iter().find(|part| part.scenario.name == "matrix-disk").unwrap();
         assert_eq!(disk.scenario.locks, [catalogue::lock("redis").unwrap()]);
     }
+
+    #[test]
+    fn raft_names_the_etcd_lock() {
+        let etcd = fencepost_models::catalogue::lock("etcd").unwrap();
+        for name in ["raft", "raft*"] {
+            assert_eq!(parts(&[name.to_owned()], 1).unwrap()[0].scenario.locks, [etcd]);
+        }
+    }
 }

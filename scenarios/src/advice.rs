@@ -14,8 +14,6 @@
 //! - [`attribution`] finds the faults and settings that a failure needs.
 //! - [`remedy`] diagnoses one run and selects the candidates, and `trial` tests each on that run's seed.
 //! - [`safeguards`] proposes the settings against a hazard, even if no run has shown it.
-//! - [`design`] selects the changes that a review then puts through all of its tests.
-//! - [`incident`] proposes the changes for a cause that has reproduced an incident.
 
 pub(crate) mod attribution;
 pub mod remedy;

@@ -26,6 +26,7 @@ const POLLED_LEASE_MAX_NS: i64 = 60_000_000_000;
 /// A lock as a team uses it. Parameters that are not set have the defaults of the lock or library.
 #[derive(Clone, Debug)]
 pub struct Design {
+    /// The lock, the fence and the workload.
     pub row: Row,
     /// A scenario without faults, whose overrides are the team's settings.
     pub scenario: Scenario,

@@ -1,5 +1,4 @@
-//! Turns a design into the scenarios that test it. `batch` runs them, `verdict` judges them, and `advice`
-//! proposes changes.
+//! Turns a design into the scenarios that test it. A review or a diagnosis runs them.
 //!
 //! A built-in scenario is written for one lease, and would miss a design with another:
 //!
@@ -11,8 +10,7 @@
 //! ```
 //!
 //! - [`probe`] measures a design, and [`fitting`] scales the built-in scenarios to it.
-//! - [`server_loss`] and [`ends`] add other forms of those tests, and [`stage`] stages the causes of an
-//!   incident.
+//! - [`server_loss`] and [`ends`] add other forms of those tests.
 //! - [`builder`] and [`messages`] provide the parts for a scenario that is not built in.
 //! - [`undersized`], [`neighbours`] and [`recurrence`] make control runs for a scenario's clean results, and
 //!   [`expectations`] those that its file's expectations need.
@@ -45,7 +43,9 @@ pub const SEEDS: u64 = 20;
 /// A scenario that has been fitted to a design, and the test that it stands for.
 #[derive(Clone, Debug)]
 pub struct Experiment {
+    /// The test that it stands for.
     pub test: Test,
+    /// That test's scenario, with the design's settings.
     pub scenario: Scenario,
     /// Whether a restart stands in for a failover, because the lock has no replica.
     pub lacks_replica: bool,

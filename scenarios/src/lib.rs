@@ -1,15 +1,14 @@
 //! Experiments on simulated locks, the verdicts on their results, and tested advice.
 //!
-//! This crate decides what to run and what the results mean. `fencepost-models` simulates each run,
-//! `fencepost-checker` analyses its history, and `fencepost-reports` words the verdicts.
+//! This crate decides what to run and what the results mean, and words them. `fencepost-models` simulates each run,
+//! and `fencepost-checker` analyses its history.
 //!
-//! - [`Scenario`] parses a scenario file, and [`builtin`] has those that ship with Fencepost.
-//! - [`runner`] runs a scenario's rows and seeds, and [`judge`] evaluates its expectations.
-//! - [`verdict`] decides what the counts mean, and [`trial`] tests a proposed fix on a failing seed.
-//! - [`review`] tests a team's design and searches for a fix, and [`hunt`] searches for failing schedules.
-//! - [`matrix`] rates the locks against each family of faults, and [`suite`] runs many files at once.
-//! - [`audit`] holds the results for a real lock library, which `fencepost-live` measures.
-//! - [`json`] and [`saved`] write results and runs for other programs and for replays.
+//! - [`definition`] and [`file`](mod@file) define and parse a scenario, and [`design`] a team's own setup.
+//! - [`execution`] runs its rows and seeds, and [`verdict`] decides what the counts mean.
+//! - [`advice`] finds the cause of a failing seed and tests a fix, and [`failure`] is the catalogue of causes.
+//! - [`screen`] and [`page`](mod@page) are the output of `scenario`, and [`sweep`] that of `--vary`.
+//! - [`story`] is `replay`, and [`lesson`] is `teach`.
+//! - [`output`] writes results and runs for other programs and for replays.
 //!
 //! A [`Scenario`] lists locks, workloads, faults and expected results:
 //!
@@ -55,8 +54,6 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-// The layers, from the bottom: syntax, definition, file, execution, verdict, advice, experiment, failure,
-// output, batch. The public paths are flat.
 pub mod advice;
 pub mod definition;
 pub mod design;

@@ -1,8 +1,4 @@
-//! Self-contained HTML reports: the decision first, then the evidence.
-//!
-//! Pages need no network or server, and identical results produce identical bytes. All content is readable without
-//! JavaScript, which adds selection, keyboard navigation, zoom and links to steps. [`page`] renders a scenario, and
-//! [`lessons`], [`matrix`] and [`histories`] render the other pages.
+//! The HTML report of a scenario, and the runs that the pages of other commands embed.
 
 mod comparison;
 pub(crate) mod details;

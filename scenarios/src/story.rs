@@ -49,10 +49,11 @@ use fencepost_models::workload::WorkloadInfo;
 use fencepost_reports::document::step::Step;
 use fencepost_reports::wording;
 
+use crate::advice::remedy::{Cause, Remedy};
 use crate::file::change::Change;
+use crate::verdict::Case;
 use crate::verdict::attribution::Attribution;
 use crate::verdict::trial::Baseline;
-use crate::verdict::{Case, Cause, Remedy};
 
 pub use advice::{Advice, Flag};
 use cluster::Cluster;

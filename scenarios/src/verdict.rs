@@ -18,7 +18,7 @@
 //! the pause had never fired, every count would be zero and every claim would be `not-tested`.
 //!
 //! The other items apply the same principle to other inputs: [`Case`] and [`Stall`] describe a single run,
-//! [`Phase`] is one cell of a sweep, and [`audit`] holds the results for a real lock library.
+//! and [`Phase`] is one cell of a sweep.
 
 mod application;
 pub mod attribution;
@@ -50,6 +50,3 @@ pub use phase::Phase;
 pub use progress::{efficiency, is_broken, is_stalled, never_recovers, stuck_runs, unfinished_runs};
 pub use stall::{Blocker, Keeper, Lapse, Stall};
 pub use standing::{LockVerdict, Standing, Verdicts};
-
-// These belong to the layer above, and were released under this path.
-pub use crate::advice::remedy::{Cause, Remedy, goal};

@@ -4,6 +4,8 @@
 //! - [`server`] starts Redis, etcd, ZooKeeper, PostgreSQL and MySQL, and injects faults into them.
 //! - [`proxy`] partitions and delays connections, [`wire`] decodes them, and [`tap`] records their requests.
 
+#![allow(missing_docs, reason = "only the workspace uses this crate, and the root exports nothing of it")]
+
 pub mod intercept;
 pub mod process;
 pub mod proxy;

@@ -70,7 +70,7 @@ pub enum FaultKind<N = i64> {
         over_ns: N,
     },
     /// Runs the wall clock fast or slow until it has moved by the given offset. The fault then ends,
-    /// regardless of [`Fault::lasts_ns`].
+    /// regardless of [`Fault::duration_ns`].
     ClockSlew {
         /// Offset in nanoseconds. Negative values move the clock back.
         by_ns: N,
@@ -258,7 +258,7 @@ pub enum Trigger<N = i64> {
 }
 
 impl<N> Fault<N> {
-    /// Maps every numeric parameter through `number`, in a fixed order: `kind`, `trigger`, `lasts_ns`.
+    /// Maps every numeric parameter through `number`, in a fixed order: `kind`, `trigger`, `duration_ns`.
     pub fn map<M>(&self, mut number: impl FnMut(&N) -> M) -> Fault<M> {
         let kind = self.kind.map(&mut number);
         let trigger = match &self.trigger {

@@ -49,10 +49,10 @@
 //!
 //! // Pause the server for one second of garbage collection as it starts to multiply.
 //! let pause = Fault {
-//!     what: FaultKind::Pause { cause: PauseCause::Gc },
+//!     kind: FaultKind::Pause { cause: PauseCause::Gc },
 //!     target: Target::Node("server".to_owned()),
-//!     when: Trigger::Point { name: "multiply".to_owned(), passing: 1 },
-//!     lasts_ns: Some(1_000_000_000),
+//!     trigger: Trigger::Point { name: "multiply".to_owned(), passing: 1 },
+//!     duration_ns: Some(1_000_000_000),
 //! };
 //! assert_eq!(simulate(&[pause]), ["52 ms: Err(Elapsed)"]);
 //! ```

@@ -1,6 +1,6 @@
 //! `fencepost live`: runs a scenario on real servers and a real lock library.
 //!
-//! `fencepost-live` scales the scenario's times down and makes the runs. A seed does not reproduce a real run, so
+//! `fencepost-audit` scales the scenario's times down and makes the runs. A seed does not reproduce a real run, so
 //! `--save` keeps every one. The scenario's expectations are not evaluated, but `--require` is.
 
 use std::path::{Path, PathBuf};

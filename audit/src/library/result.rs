@@ -1,7 +1,7 @@
 //! The report card of a real lock library, as `fencepost audit` measures it.
 //!
-//! `fencepost-live` fills in an [`Audit`], with one [`CheckResult`] for each [`Check`], and
-//! `fencepost-reports` prints it. The only decision made here is the [exit status](Audit::exit).
+//! The audit fills in an [`Audit`], with one [`CheckResult`] for each [`Check`], and
+//! `report` prints it. The only decision made here is the [exit status](Audit::exit).
 
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! The addresses outside an audit that a job has tried to reach.
 //!
 //! A job's audit runs the team's own code many times, so a forgotten `PAY_URL` could reach a real service.
-//! `fencepost-live` records each such address as a [`Contact`], and the report card lists them.
+//! The guard records each such address as a [`Contact`], and the report card lists them.
 
 use std::fmt;
 

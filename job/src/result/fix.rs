@@ -1,6 +1,6 @@
 //! The cause of a race in a job, and the changes that were tried against it.
 //!
-//! These types are plain data: a job's audit in `fencepost-live` fills them in, and its report card prints
+//! These types are plain data: the audit fills them in, and its report card prints
 //! them. If A and B both read a balance and then both write it, the [`Cycle`] is a lost update, and a [`Fix`]
 //! may be to lock the row when it is read.
 

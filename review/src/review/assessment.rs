@@ -8,6 +8,7 @@ use fencepost_checker::analysis::Promise;
 use fencepost_models::harness::run::run_compact;
 use fencepost_reports::exit::Exit;
 use fencepost_reports::verdict::Verdict;
+use fencepost_scenarios::advice::remedy::{Cause, Remedy};
 use fencepost_scenarios::advice::safeguards::no_mistake;
 use fencepost_scenarios::definition::fault::PAUSE;
 use fencepost_scenarios::definition::scenario::{Row, Scenario};
@@ -24,7 +25,7 @@ use fencepost_scenarios::file::change::Change;
 use fencepost_scenarios::verdict::attribution::NeededSetting;
 use fencepost_scenarios::verdict::server_loss::Fate;
 use fencepost_scenarios::verdict::trial::Baseline;
-use fencepost_scenarios::verdict::{Case, Cause, Claim, Remedy};
+use fencepost_scenarios::verdict::{Case, Claim};
 use fencepost_sim::fault::FaultKind;
 
 use super::failover::run_forms;

@@ -4,11 +4,11 @@
 //! followed by new searches. The failures of a rejected candidate suggest what to add to it.
 
 use fencepost_reports::exit::Exit;
+use fencepost_scenarios::advice::remedy::Remedy;
 use fencepost_scenarios::definition::expectation::Count;
 use fencepost_scenarios::design::Design;
 use fencepost_scenarios::execution::runner::Options;
 use fencepost_scenarios::file::change::Change;
-use fencepost_scenarios::verdict::Remedy;
 
 use super::{Assessment, Failure, Review, ReviewError, Stage};
 

@@ -3,6 +3,7 @@
 use fencepost_checker::proof::{CLIENTS, RETRIES};
 use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_reports::exit::Exit;
+use fencepost_scenarios::advice::remedy::{Cause, Remedy};
 use fencepost_scenarios::definition::expectation::Count;
 use fencepost_scenarios::definition::fence_names::fence_label;
 use fencepost_scenarios::definition::scenario::fence_name;
@@ -10,7 +11,6 @@ use fencepost_scenarios::design::outage::Outage;
 use fencepost_scenarios::design::proof::Proof;
 use fencepost_scenarios::failure::sighting::Sighting;
 use fencepost_scenarios::verdict::server_loss::Fate;
-use fencepost_scenarios::verdict::{Cause, Remedy};
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 

@@ -49,7 +49,7 @@ fn an_unaligned_schedule_fails_without_a_fault_and_its_fixes_hold_at_every_phase
     };
     let design = scheduled(&["schedule=fixed-rate", "tick_every=1min", "lock_at_least=5s"]);
     let assessment = headlines(&design);
-    assert_eq!(assessment.cause_at_rest, Some(fencepost_scenarios::verdict::Cause::UnalignedSchedule));
+    assert_eq!(assessment.cause_at_rest, Some(fencepost_scenarios::advice::remedy::Cause::UnalignedSchedule));
     let fixes = assessment.failures().next().unwrap().fixes();
     assert_eq!(
         Vec::from_iter(fixes.iter().map(ToString::to_string)),

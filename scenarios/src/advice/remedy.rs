@@ -217,7 +217,9 @@ pub(crate) fn resets(case: &Case<'_>) -> Vec<Change> {
 
 /// A cause and its untested candidates.
 pub struct Diagnosis {
+    /// The cause that the run shows.
     pub cause: Cause,
+    /// The changes that could remove it, in the order in which to test them.
     pub candidates: Vec<Change>,
 }
 

@@ -80,10 +80,12 @@ impl Design {
         sound_fences(self.row.workload).iter().copied().filter(is_offered).collect()
     }
 
+    /// Returns the lease that the service grants, in nanoseconds.
     pub fn lease_ns(&self) -> u64 {
         self.granted_lease_ns().unsigned_abs()
     }
 
+    /// Returns the longest work of one job, in nanoseconds.
     pub fn longest_job_ns(&self) -> u64 {
         self.parameters().work().high.unsigned_abs()
     }

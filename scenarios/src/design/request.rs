@@ -284,6 +284,7 @@ impl Design {
         is_valid.then_some(design)
     }
 
+    /// Returns the design with a lease of so many nanoseconds, if it can be tested with that.
     pub fn with_lease(&self, ns: i64) -> Result<Design, ExperimentError> {
         let mut design = self.clone();
         design.scenario.set_to("lease", Span::exactly(ns))?;

@@ -11,9 +11,11 @@ thread_local! {
     static LOCATION: RefCell<String> = const { RefCell::new(String::new()) };
 }
 
+/// A panic that was caught in a model.
 pub struct Panic {
     /// The source file and line, or an empty string if the application has replaced the panic hook.
     pub location: String,
+    /// The text with which it panicked.
     pub message: String,
 }
 

@@ -45,6 +45,7 @@ const RESTART: Span = Span { low: 100 * MS, high: SECOND };
 
 /// One way to lose a server.
 pub struct Form {
+    /// The scenario in which the server is lost.
     pub experiment: Experiment,
     /// The lost server and its fate, or `None` if the form is not such a simple loss.
     pub loss: Option<ServerLoss>,

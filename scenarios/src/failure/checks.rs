@@ -1,5 +1,5 @@
 //! The named checks of an audit. One table gives each its name, its severity, the property that it claims and
-//! the usual repair. The experiments that test them are in `fencepost-live`.
+//! the usual repair. The experiments that test them are in `fencepost-audit`.
 
 /// The consequence of a failed check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

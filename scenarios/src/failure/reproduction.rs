@@ -84,9 +84,11 @@ pub enum Effect {
 
 /// The diagnosis of one run of a cause, and the changes that may help.
 pub struct Proposal {
+    /// The cause that the run itself shows, if one was diagnosed.
     pub mechanism: Option<Cause>,
     /// The team's settings that the failure needs, if it needs nothing else.
     pub settings: Vec<NeededSetting>,
+    /// The changes to test.
     pub changes: Vec<Change>,
 }
 

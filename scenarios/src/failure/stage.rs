@@ -41,6 +41,7 @@ pub(crate) const WAIT_MAX_NS: i64 = 48 * 3_600 * SECOND;
 /// One way in which a cause can come about.
 #[derive(Clone, Debug)]
 pub struct Form {
+    /// The scenario that provokes the cause.
     pub scenario: Scenario,
     /// The design's row, unless the cause can be simulated only with the data outside the lock's server.
     pub row: Row,
@@ -55,6 +56,7 @@ pub struct Form {
 }
 
 impl Form {
+    /// Creates a form whose control, if it has one, runs on the same row.
     pub fn new(scenario: Scenario, row: Row, control: Option<Scenario>) -> Form {
         Form { scenario, row, control, control_row: row, incidental_ns: None, is_mid_operation: false }
     }
@@ -68,7 +70,9 @@ impl Form {
 /// A design under the workload that can show an incident's symptom, and its timers.
 #[derive(Clone)]
 pub struct Stage {
+    /// The design on which the causes are tried.
     pub design: Design,
+    /// Its measured treatment of a holder that stops.
     pub probe: Probe,
     /// The incident as it is simulated.
     pub incident: Incident,
@@ -84,6 +88,7 @@ pub struct Stage {
 }
 
 impl Stage {
+    /// Measures a design, so that the causes of an incident can be staged on it.
     pub fn new(design: &Design, incident: Incident, stop: Option<&'static AtomicBool>) -> Result<Stage> {
         let may_be_scheduled = incident.symptom == Symptom::RanTwice && !design.row.workload.shares_jobs;
         let design = Design { row: row_for(design.row, incident.symptom), ..design.clone() };
@@ -126,14 +131,17 @@ impl Stage {
         }
     }
 
+    /// Returns the design's lock.
     pub fn lock(&self) -> &'static LockInfo {
         self.design.row.lock
     }
 
+    /// Returns the profile of the design's lock.
     pub fn profile(&self) -> Profile {
         self.lock().profile()
     }
 
+    /// Returns `true` if the symptom is work that did not happen.
     pub fn is_outage(&self) -> bool {
         self.incident.symptom.is_outage()
     }

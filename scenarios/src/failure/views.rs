@@ -8,7 +8,7 @@ use fencepost_models::client::lock::ClientMisuse;
 
 use super::Failure;
 use super::entries::{calls, expiry, held, ownership, schedule, server, unobtained, writes};
-use crate::verdict::Cause;
+use crate::advice::remedy::Cause;
 
 /// Returns what happens, in full sentences. Returns `None` if only the run can say.
 pub fn describe(cause: Cause) -> Option<&'static str> {

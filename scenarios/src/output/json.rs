@@ -203,6 +203,7 @@ fn retry(parameters: &Parameters) -> RetryPolicy {
     policy
 }
 
+/// Returns the JSON form of each row.
 pub fn row_documents(scenario: &Scenario, results: &Results, program: &Program) -> Vec<RowDocument> {
     let verdicts = Verdicts::of(scenario, results);
     results.rows.iter().map(|row| row_document(scenario, row, verdicts.basis(row.row), program)).collect()

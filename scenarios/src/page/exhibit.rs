@@ -44,11 +44,17 @@ pub struct Exhibit {
 /// A simulated, saved or measured run.
 #[derive(Clone, Copy, Debug)]
 pub struct Run<'a> {
+    /// The lock's name.
     pub lock: &'a str,
+    /// The fence's name.
     pub fence: &'a str,
+    /// The seed of the run.
     pub seed: u64,
+    /// The history's header.
     pub header: &'a Header,
+    /// The history's entries.
     pub entries: &'a [Entry],
+    /// The checker's analysis of that history.
     pub analysis: &'a Analysis,
 }
 

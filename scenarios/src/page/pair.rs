@@ -18,6 +18,7 @@ use fencepost_reports::verdict::Verdict;
 use super::exhibit::{Exhibit, Run, outcome};
 use super::shrink::Case;
 use super::{failure_rates, messages};
+use crate::advice::remedy;
 use crate::definition::fence_names::labelled;
 use crate::execution::runner;
 use crate::file::change::Change;
@@ -38,7 +39,9 @@ const CLUSTER_BYTES_MAX: usize = 150_000;
 #[derive(Template)]
 #[template(path = "pair.html")]
 pub struct Pair {
+    /// The failing run.
     pub first: Exhibit,
+    /// The same run with a fix, if one was found.
     pub second: Option<Exhibit>,
     /// The change that turns the first run into the second.
     pub fix: Option<Change>,
@@ -197,7 +200,7 @@ impl<'a> Simulation<'a> {
     fn goal(&self) -> Option<Goal> {
         let finding = self.story.finding(&self.result.analysis);
         (finding.is_some() || self.story.advice().is_some() || self.lack_of_progress().is_some())
-            .then(|| verdict::goal(finding))
+            .then(|| remedy::goal(finding))
     }
 
     /// Extends a window to the last accepted request if that is near, so that the retry of a rejected write shows.

@@ -17,8 +17,11 @@ const BUDGET_NS: u64 = 3_600_000_000_000;
 /// One run of a scenario.
 #[derive(Clone)]
 pub struct Case {
+    /// The scenario, with the overrides that simplify it.
     pub scenario: Scenario,
+    /// The row that fails.
     pub row: Row,
+    /// The seed and the finding.
     pub example: Example,
 }
 

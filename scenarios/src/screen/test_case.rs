@@ -13,6 +13,7 @@ pub fn case_name(row: &RowResult) -> String {
     format!("{}, fence {}, {}", row.row.lock.name, fence_name(row.row.fence), row.row.workload.name)
 }
 
+/// Returns the status of a row that has missed expectations, with a command that replays each.
 pub fn failed(scenario: &Scenario, failures: &[&Failure], program: &Program) -> TestStatus {
     let found = |failure: &&Failure| {
         format!("{}: {} expected, {} found", failure.key, failure.expected, failure.found)

@@ -9,10 +9,11 @@ use fencepost_reports::wording::{count, enumeration};
 
 use super::Section;
 use super::stall::wait;
+use crate::advice::remedy::Remedy;
 use crate::definition::fence_names::{fence_label, labelled};
 use crate::file::change::Change;
+use crate::verdict::Case;
 use crate::verdict::trial::{Baseline, Goal};
-use crate::verdict::{Case, Remedy};
 
 /// A suggested fix for one finding.
 #[derive(Clone, Debug, PartialEq, Eq)]

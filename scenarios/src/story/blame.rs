@@ -14,9 +14,9 @@ use super::focus::Focus;
 use super::narrator::Narrator;
 use super::plot::Plot;
 use super::{Section, outcome, stall};
+use crate::advice::remedy::Cause;
 use crate::failure::views::describe;
 use crate::screen::measured::Certainty;
-use crate::verdict::Cause;
 use crate::verdict::stall::disabled_node;
 
 /// The heading of the section.

@@ -130,6 +130,7 @@ pub(crate) fn own_value(own: &OwnName, span: Span) -> Option<String> {
     })
 }
 
+/// Returns `true` if `name` is the setting that ends a lock's idle sessions.
 pub fn is_idle_setting(lock: &LockInfo, name: &str) -> bool {
     lock.profile().idle_setting.is_some_and(|idle| idle.name == name)
 }

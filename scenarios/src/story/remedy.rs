@@ -18,11 +18,12 @@ use fencepost_reports::wording::{capitalised, span};
 
 use super::narrator::Narrator;
 use super::plot::Plot;
+use crate::advice::remedy::{Cause, Remedy};
 use crate::design;
 use crate::failure::{Failure, views};
 use crate::file::change::Change;
 use crate::story::instruction;
-use crate::verdict::{Cause, Lapse, Remedy};
+use crate::verdict::Lapse;
 
 /// Explains a remedy for `finding`, or for the stall if there is none. It names no flag.
 pub(super) fn text(

@@ -12,8 +12,9 @@ use fencepost_reports::wording::{instant, span};
 use super::plot::Plot;
 use super::servers::Design;
 use crate::Recovery;
+use crate::advice::remedy::Cause;
 use crate::failure::Failure;
-use crate::verdict::{Blocker, Cause, Keeper, Lapse, Stall};
+use crate::verdict::{Blocker, Keeper, Lapse, Stall};
 
 /// Waits of at least this many nanoseconds are given in minutes or larger units.
 const LONG_WAIT_NS: u64 = 120_000_000_000;

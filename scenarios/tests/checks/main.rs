@@ -5,7 +5,6 @@
 mod advice;
 mod aliases;
 mod answer;
-mod auto_traits;
 mod availability;
 mod broken;
 mod bugs;

@@ -58,7 +58,6 @@ fn raft_names_the_etcd_lock_everywhere() {
     assert_eq!(scenario.expectations[0].selector.locks, [etcd]);
     for name in ["raft", "raft*"] {
         assert_eq!(Selection::of(&scenario, &only(name)), Selection::of(&scenario, &only("etcd")));
-        assert_eq!(fencepost_review::matrix::parts(&[name.to_owned()], 1).unwrap()[0].scenario.locks, [etcd]);
     }
     assert!(!scenario.narrowed(&only("redis")).unwrap().contains("raft = 3"));
     let twice = Scenario::parse("t", "t", &HEAD.replace("'redis'", "'etcd'")).unwrap_err();

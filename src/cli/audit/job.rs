@@ -1,6 +1,6 @@
 //! `fencepost audit --job`: runs two instances of a team's own program against each other.
 //!
-//! This file merges the flags with the job file, and writes the reports. `fencepost-live` does the audit. The
+//! This file merges the flags with the job file, and writes the reports. `fencepost-job` does the audit. The
 //! command that a report suggests repeats the user's flags, with their secrets replaced by variables.
 
 use std::cell::Cell;

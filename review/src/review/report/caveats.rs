@@ -5,10 +5,11 @@ use fencepost_models::catalogue::Library;
 use fencepost_reports::document::Term;
 use fencepost_reports::numbers::{exact, long_time};
 use fencepost_reports::wording::{listed, unbroken};
+use fencepost_scenarios::advice::remedy::Cause;
 use fencepost_scenarios::design::{self, Design};
 use fencepost_scenarios::screen::grouping::group;
+use fencepost_scenarios::verdict::Claim;
 use fencepost_scenarios::verdict::server_loss::replicated;
-use fencepost_scenarios::verdict::{Cause, Claim};
 
 use super::outage::unavailable;
 use super::table;

@@ -12,13 +12,13 @@ use fencepost_models::harness::advice::Hazard;
 use fencepost_reports::recipe::Recipe;
 use fencepost_reports::storage::Storage;
 use fencepost_reports::wording::{capitalised, unbroken};
+use fencepost_scenarios::advice::remedy::Cause;
 use fencepost_scenarios::definition::fence_names::labelled;
 use fencepost_scenarios::design::{Design, server_of};
 use fencepost_scenarios::failure::Failure;
 use fencepost_scenarios::failure::views::cure;
 use fencepost_scenarios::file::change::Change;
 use fencepost_scenarios::story::instruction::{action, is_idle_setting, prevents};
-use fencepost_scenarios::verdict::Cause;
 use fencepost_scenarios::verdict::server_loss::replicated;
 
 use crate::review::{Assessment, Candidate, Review};

@@ -10,6 +10,7 @@ use fencepost_models::workload::Pace;
 use fencepost_reports::numbers::exact;
 use fencepost_reports::storage::Storage;
 use fencepost_reports::wording::listed;
+use fencepost_scenarios::advice::remedy::Cause;
 use fencepost_scenarios::definition::expectation::Count;
 use fencepost_scenarios::design::Test;
 use fencepost_scenarios::failure::checks::Check;
@@ -17,7 +18,7 @@ use fencepost_scenarios::failure::{self, views};
 use fencepost_scenarios::screen::conclusion::either;
 use fencepost_scenarios::screen::grouping::group;
 use fencepost_scenarios::verdict::server_loss::ServerLoss;
-use fencepost_scenarios::verdict::{Cause, stuck_runs};
+use fencepost_scenarios::verdict::stuck_runs;
 
 use super::{faults, outage, table};
 use crate::review::diagnosis::{self, DataHarm, LockDefect};

@@ -5,6 +5,7 @@
 
 use fencepost_reports::numbers::exact;
 use fencepost_reports::wording::listed;
+use fencepost_scenarios::advice::remedy::Cause;
 use fencepost_scenarios::design::Test;
 use fencepost_scenarios::design::outage::Outage;
 use fencepost_scenarios::failure::views::describe;
@@ -13,7 +14,7 @@ use fencepost_scenarios::story::cause::needs;
 use fencepost_scenarios::story::instruction;
 use fencepost_scenarios::story::stall::wait;
 use fencepost_scenarios::verdict::server_loss::ServerLoss;
-use fencepost_scenarios::verdict::{Cause, Keeper, Lapse, stuck_runs};
+use fencepost_scenarios::verdict::{Keeper, Lapse, stuck_runs};
 
 use super::{changes, table};
 use crate::review::{Assessment, Condition, FaultTest, StallSource};

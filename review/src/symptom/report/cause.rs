@@ -8,6 +8,7 @@ use fencepost_models::workload::Pace;
 use fencepost_reports::document::{Block, Section, Term};
 use fencepost_reports::numbers::{counted, exact};
 use fencepost_reports::wording::{capitalised, unbroken};
+use fencepost_scenarios::advice::remedy::Cause;
 use fencepost_scenarios::failure::Removal;
 use fencepost_scenarios::failure::incident::Symptom;
 use fencepost_scenarios::failure::question::{Answer, LockState};
@@ -19,7 +20,6 @@ use fencepost_scenarios::file::change::Change;
 use fencepost_scenarios::screen::grouping::group;
 use fencepost_scenarios::story::cause::needs;
 use fencepost_scenarios::story::instruction;
-use fencepost_scenarios::verdict::Cause;
 
 use super::time;
 use crate::review::report::changes;

@@ -8,6 +8,7 @@ use fencepost_models::client::profile::Lifetime;
 use fencepost_reports::storage::Storage;
 use fencepost_sim::fault::{FaultKind, Trigger};
 
+use crate::advice::remedy::Cause;
 use crate::definition::scenario::Row;
 use crate::design::{behind_pooler, server_of};
 use crate::failure::question::{Answer, LockState};
@@ -15,7 +16,6 @@ use crate::failure::stage::{Form, Load, Stage, WAIT_MAX_NS, all, second_client};
 use crate::failure::trace::Trace;
 use crate::failure::wording::{Context, Wording};
 use crate::failure::{Failure, Removal};
-use crate::verdict::Cause;
 
 pub(crate) static SHARED_IDENTITY: Failure = Failure {
     title: "a shared identity",

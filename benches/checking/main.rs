@@ -224,7 +224,8 @@ fn text_logs(criterion: &mut Criterion) {
         group.throughput(Throughput::Bytes(log.len() as u64));
         group.bench_function(name, |bencher| {
             bencher.iter(|| {
-                fencepost_logs::check(&[fencepost_input::source::Source::bytes("log", &log)], &options).unwrap()
+                fencepost_logs::check(&[fencepost_input::source::Source::bytes("log", &log)], &options)
+                    .unwrap()
             });
         });
     }

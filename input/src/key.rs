@@ -30,9 +30,18 @@ pub struct Key {
     pub meaning: &'static str,
     /// An example value in TOML syntax.
     pub example: &'static str,
+    /// Whether stored files may have it under an older spelling. Its name does not tell: points and events both have an
+    /// `occurrence`.
+    pub has_alias: bool,
 }
 
 impl Key {
+    /// Marks a key that stored files may have under an older spelling.
+    #[must_use]
+    pub const fn with_alias(self) -> Key {
+        Key { has_alias: true, ..self }
+    }
+
     /// Returns the type and range of a numeric key.
     pub fn bound(&self) -> Bound {
         let Value::Number(bound) = self.value else { unreachable!("`{}` is a number", self.name) };
@@ -41,7 +50,7 @@ impl Key {
 
     /// Returns the older spelling that files may use instead of the name, if there is one.
     pub fn alias(&self) -> Option<&'static str> {
-        ALIASES.iter().find(|(key, _)| *key == self.name).map(|(_, alias)| *alias)
+        ALIASES.iter().find(|(key, _)| self.has_alias && *key == self.name).map(|(_, alias)| *alias)
     }
 
     /// Returns the name, followed by the alias if there is one.
@@ -148,7 +157,7 @@ pub const fn key(
     meaning: &'static str,
     example: &'static str,
 ) -> Key {
-    Key { name, value, absent, meaning, example }
+    Key { name, value, absent, meaning, example, has_alias: false }
 }
 
 /// Defines a numeric key.

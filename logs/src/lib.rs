@@ -8,7 +8,8 @@
 //!    fails if the verdicts differ.
 //!
 //! ```
-//! use fencepost_logs::{Options, Source, check};
+//! use fencepost_input::source::Source;
+//! use fencepost_logs::{Options, check};
 //!
 //! let log = "owner,start,end\n\
 //!            a,2025-03-04T09:00:01Z,2025-03-04T09:00:09Z\n\

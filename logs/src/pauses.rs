@@ -1,7 +1,8 @@
 //! Reads stop-the-world pauses from the logs of HotSpot and OpenJ9, Go `gctrace` output and lists of durations.
 //!
 //! ```
-//! use fencepost_logs::{Source, pauses::Pauses};
+//! use fencepost_input::source::Source;
+//! use fencepost_logs::pauses::Pauses;
 //!
 //! let log = "[0.005s][info][gc] Using G1\n\
 //!            [2.005s][info][gc] GC(0) Pause Full (System.gc()) 25M->20M(64M) 8.388ms\n";

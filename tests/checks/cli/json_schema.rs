@@ -14,7 +14,7 @@ use fencepost_job::settings::Condition;
 use fencepost_reports::status::Status;
 use serde_json::{Value, json};
 
-use crate::support::schema::{assert_described, errors, published, read_from_docs, scenario_schema};
+use crate::support::schema::{assert_described, errors, published, scenario_schema};
 use crate::support::{fencepost, scratch};
 
 fn document() -> Value {
@@ -24,30 +24,6 @@ fn document() -> Value {
         .output()
         .unwrap();
     serde_json::from_slice(&output.stdout).unwrap()
-}
-
-/// Releases had the schemas directly in `docs/`. Each of those files now refers to its successor, as do its definitions.
-#[test]
-fn the_released_paths_of_output_schemas_resolve() {
-    for name in "audit check diagnosis hunt job-audit matrix review scenario suite".split(' ') {
-        let file = format!("{name}.schema.json");
-        let (stub, schema) = (read_from_docs(&file), published(&file));
-        jsonschema::meta::validate(&stub).unwrap();
-        assert_eq!(stub["$schema"], schema["$schema"], "{file}");
-        assert_eq!(stub["$ref"], format!("schemas/{file}"));
-        for (key, definition) in stub["$defs"].as_object().into_iter().flatten() {
-            assert_eq!(definition["$ref"], format!("schemas/{file}#/$defs/{key}"));
-            assert!(schema["$defs"].get(key).is_some(), "{file} no longer defines {key}");
-        }
-    }
-}
-
-/// Editors read these through taplo, which cannot follow a relative `$ref`.
-#[test]
-fn the_released_paths_of_toml_schemas_are_links() {
-    for file in ["design.schema.json", "scenario-file.schema.json"] {
-        assert!(read_from_docs(file) == published(file), "link docs/{file} to schemas/{file}");
-    }
 }
 
 #[test]

@@ -41,14 +41,10 @@ pub fn assert_described(schema: &Value, mut document: Value, pointer: &str) {
     assert_eq!(errors(schema, &document), [expected]);
 }
 
-pub fn read_from_docs(path: &str) -> Value {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(path);
-    serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
-}
-
 /// Reads a schema from `docs/schemas/`.
 pub fn published(file: &str) -> Value {
-    read_from_docs(&format!("schemas/{file}"))
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/schemas").join(file);
+    serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
 }
 
 pub fn scenario_schema() -> Value {

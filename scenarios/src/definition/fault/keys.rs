@@ -8,7 +8,8 @@ use fencepost_input::key::Absent::{Default, Means, Required};
 use fencepost_input::key::{Key, Names, Value, key, number};
 use fencepost_input::quantity::{DURATION_MAX, INTEGER_MAX, Kind, Span};
 
-pub const KIND: Key = key("kind", Value::Name(Names::FaultKinds), Required, "the kind of fault", "\"pause\"");
+pub const KIND: Key =
+    key("kind", Value::Name(Names::FaultKinds), Required, "the kind of fault", "\"pause\"").with_alias();
 pub const PRESET: Key = key(
     "preset",
     Value::Name(Names::Presets),
@@ -36,7 +37,8 @@ pub const DURATION: Key = number(
     Means("forever"),
     "the time until the fault ends; the effect of ending depends on the kind",
     "\"8s..20s\"",
-);
+)
+.with_alias();
 /// The required `duration` of a fault that must end.
 pub(crate) const LASTS_NEEDED: Key = Key { absent: Required, ..DURATION };
 
@@ -47,7 +49,8 @@ pub(crate) const PASSING: Key = number(
     Default("1"),
     "fires the nth time that the point is reached, counted over all nodes of the target",
     "\"1..3\"",
-);
+)
+.with_alias();
 /// The keys of `at` with a point.
 pub const POINT_KEYS: &[Key] = &[POINT, PASSING];
 

@@ -17,7 +17,8 @@ pub const DESCRIPTION: Key = key(
     Required,
     "what happens, for a reader who is new to the scenario",
     "\"\"\"what happens, in two or three sentences\"\"\"",
-);
+)
+.with_alias();
 pub const PUBLISHED: Key = key(
     "published",
     Value::Text,
@@ -31,7 +32,8 @@ pub const VARIANTS: Key = key(
     Means("none"),
     "other parameter values that `--verbose` also runs, for comparison with `published`",
     "[\"lease=5s\", \"lease=5s work=1s\"]",
-);
+)
+.with_alias();
 pub const LOCKS: Key =
     key("locks", Value::Names(Names::Locks), Required, "the locks to test", "[\"redis\", \"none\"]");
 pub const WORKLOADS: Key = key(

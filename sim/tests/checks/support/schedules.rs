@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Shape, Share, Target, Trigger};
+use fencepost_sim::system_fault::SystemKind;
 use proptest::prelude::*;
 use proptest::sample::select;
 
@@ -43,6 +44,7 @@ pub fn kinds() -> Vec<FaultKind<Range<i64>>> {
         FaultKind::LyingFsync,
         FaultKind::FailingFsync,
         FaultKind::RestoreBackup,
+        FaultKind::System { name: SystemKind::Flush },
     ]
 }
 

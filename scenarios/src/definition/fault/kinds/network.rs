@@ -16,7 +16,7 @@ pub(crate) const TO: Key = key(
     "\"ledger\"",
 );
 pub(crate) const BIDIRECTIONAL: Key =
-    word("bidirectional", Value::Flag, "true", "whether to cut both directions", "false");
+    word("bidirectional", Value::Flag, "true", "whether to cut both directions", "false").with_alias();
 pub(crate) const SHAPE: Key =
     word("shape", Value::Name(Names::Shapes), "\"halves\"", "the partition topology", "\"ring\"");
 const EVERY: Key = number(

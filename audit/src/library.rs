@@ -143,8 +143,8 @@ impl Auditor {
     /// # Errors
     /// Fails if a server or library is missing or fails, or if the client does not work without faults.
     pub fn run(&self, stop: &AtomicBool, progress: &(dyn Fn(u64, u64) + Sync)) -> Result<Audit, Error> {
-        let mut audit = Audit::default();
-        audit.server = self.subject.server.map(Kind::version).transpose()?;
+        let mut audit =
+            Audit { server: self.subject.server.map(Kind::version).transpose()?, ..Audit::default() };
         let subject = self.built_subject(stop, &mut audit.notes)?;
         let mut session = Session {
             subject: &subject,

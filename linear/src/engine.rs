@@ -91,7 +91,7 @@ pub struct Stuck {
     pub operation: usize,
     /// Descriptions of up to ten states that the object can be in at that point.
     pub states: Vec<String>,
-    /// A partial linearization up to that point, as operation indices. Only [`explain`] fills it in.
+    /// A partial linearization up to that point, as operation indices. Only `explain` fills it in.
     pub order: Vec<usize>,
 }
 

@@ -44,7 +44,7 @@ pub enum Block {
     Grid(Grid),
     /// The results of named checks, in groups with a title.
     Checks(Vec<(&'static str, Vec<CheckRow>)>),
-    /// A sequence of events, under [`STEP_HEADER`].
+    /// A sequence of events, under `STEP_HEADER`.
     Steps(Vec<[String; 4]>),
     /// The steps of a story, whose notes stand out by their emphasis.
     Narrative(Vec<Step>),

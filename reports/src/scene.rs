@@ -45,7 +45,7 @@ pub struct Lane {
     pub steps: Vec<(u64, i64)>,
     /// The writes that it received, if it is a resource.
     pub writes: Vec<Write>,
-    /// The time and client of each read that it served, after [`Scene::add_reads`].
+    /// The time and client of each read that it served, after `add_reads`.
     pub reads: Vec<(u64, String)>,
     /// The intervals in which it led, with its role, in an interactive timeline.
     pub led: Vec<(Span, &'static str)>,

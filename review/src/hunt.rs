@@ -75,7 +75,7 @@ pub struct Request {
     pub allow: Vec<Allowance>,
     /// The limit on the faults of one run. At least 1.
     pub max_faults: usize,
-    /// Whether to report only [defects](Nature::Defect), and merely count the runs with an inherent failure.
+    /// Whether to report only defects, and merely count the runs with an inherent failure.
     pub defects_only: bool,
 }
 

@@ -11,7 +11,7 @@
 //!              happens, the work finishes and no debit is lost.
 //! ```
 //!
-//! - [`attribution`] finds the faults and settings that a failure needs.
+//! - `attribution` finds the faults and settings that a failure needs.
 //! - [`remedy`] diagnoses one run and selects the candidates, and `trial` tests each on that run's seed.
 //! - [`safeguards`] proposes the settings against a hazard, even if no run has shown it.
 

@@ -12,7 +12,7 @@
 //! - [`probe`] measures a design, and [`fitting`] scales the built-in scenarios to it.
 //! - [`server_loss`] and [`ends`] add other forms of those tests.
 //! - [`builder`] and [`messages`] provide the parts for a scenario that is not built in.
-//! - [`undersized`], [`neighbours`] and [`recurrence`] make control runs for a scenario's clean results, and
+//! - [`undersized`], `neighbours` and [`recurrence`] make control runs for a scenario's clean results, and
 //!   [`expectations`] those that its file's expectations need.
 
 pub mod builder;

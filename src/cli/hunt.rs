@@ -139,16 +139,17 @@ fn prepare(arguments: &Arguments, screen: &Screen) -> anyhow::Result<Hunt> {
             overrides::with_overrides(experiment::defaults(), &set)?
         }
     };
-    let mut request = Request::default();
-    request.lock = arguments.lock.clone().or_else(|| arguments.library.clone());
-    request.fence = arguments.fence.clone();
-    request.workload = arguments.workload.clone();
     let usual = if arguments.defects_only { Property::Any } else { Property::Data };
-    request.property = arguments.property.unwrap_or(usual);
-    request.defects_only = arguments.defects_only;
-    request.faults = arguments.faults.clone();
-    request.allow = arguments.allow.clone();
-    request.max_faults = arguments.max_faults.into();
+    let request = Request {
+        lock: arguments.lock.clone().or_else(|| arguments.library.clone()),
+        fence: arguments.fence.clone(),
+        workload: arguments.workload.clone(),
+        property: arguments.property.unwrap_or(usual),
+        defects_only: arguments.defects_only,
+        faults: arguments.faults.clone(),
+        allow: arguments.allow.clone(),
+        max_faults: arguments.max_faults.into(),
+    };
     let hunt = Hunt::new(&scenario, &request)?;
     screen.notes(&scenario.client_notes(&[hunt.row().lock]));
     Ok(hunt)

@@ -65,27 +65,27 @@ pub(super) fn measure(
         }
         _ => false,
     });
-    let mut behaviour = Behaviour::default();
-    behaviour.requested_lease = profile.requested;
-    behaviour.requested_retry = RETRY;
-    behaviour.lease = profile.granted;
-    behaviour.renews = profile.renews;
-    behaviour.renewal_period = profile.renewal_period;
-    behaviour.retry_delay = logs(|experiment| *experiment == Experiment::Overstay).find_map(retry_delay);
-    behaviour.subscribes = logs(|experiment| *experiment == Experiment::Overstay).any(subscribes);
-    behaviour.resends = lost.filter_map(resends).max();
-    behaviour.request_timeout = held.filter_map(|log| request_timeout(log, profile)).min();
-    behaviour.has_tokens = profile.has_tokens;
-    // A `check` that sends a request reads the server. One that sends none and still fails during a partition
-    // must watch a local deadline. Otherwise, it learns of the loss from a renewal, if there are any.
-    behaviour.loss_detection = match () {
-        () if !profile.adapter.can_check || !has_passed(Check::LossReported) => LossDetection::None,
-        () if profile.targets.iter().any(|target| target.phase == Phase::Check) => LossDetection::Server,
-        () if has_passed(Check::LocalDeadline) => LossDetection::Deadline,
-        () if profile.renews => LossDetection::Renewal,
-        () => LossDetection::Server,
-    };
-    behaviour
+    Behaviour {
+        requested_lease: profile.requested,
+        requested_retry: RETRY,
+        lease: profile.granted,
+        renews: profile.renews,
+        renewal_period: profile.renewal_period,
+        retry_delay: logs(|experiment| *experiment == Experiment::Overstay).find_map(retry_delay),
+        subscribes: logs(|experiment| *experiment == Experiment::Overstay).any(subscribes),
+        resends: lost.filter_map(resends).max(),
+        request_timeout: held.filter_map(|log| request_timeout(log, profile)).min(),
+        has_tokens: profile.has_tokens,
+        // A `check` that sends a request reads the server. One that sends none and still fails during a partition
+        // must watch a local deadline. Otherwise, it learns of the loss from a renewal, if there are any.
+        loss_detection: match () {
+            () if !profile.adapter.can_check || !has_passed(Check::LossReported) => LossDetection::None,
+            () if profile.targets.iter().any(|target| target.phase == Phase::Check) => LossDetection::Server,
+            () if has_passed(Check::LocalDeadline) => LossDetection::Deadline,
+            () if profile.renews => LossDetection::Renewal,
+            () => LossDetection::Server,
+        },
+    }
 }
 
 /// Returns `true` if the waiter B subscribes to notifications.

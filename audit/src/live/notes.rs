@@ -26,14 +26,16 @@ pub(crate) fn describe(plan: &Plan, control: &Control) -> Measurement {
     };
     let listed =
         |label, items: &[String]| (!items.is_empty()).then(|| format!("{label}: {}.", items.join("; ")));
-    let mut measurement = Measurement::default();
-    measurement.notes = vec![
-        format!(
-            "{subject} {} The service's own view is unknown, so blame rests on estimated deadlines.",
-            scale(plan)
-        ),
-        behaviour(control),
-    ];
+    let mut measurement = Measurement {
+        notes: vec![
+            format!(
+                "{subject} {} The service's own view is unknown, so blame rests on estimated deadlines.",
+                scale(plan)
+            ),
+            behaviour(control),
+        ],
+        ..Measurement::default()
+    };
     measurement.notes.extend(listed("Emulated", &emulated(plan)));
     measurement.notes.extend(listed("Left out", &plan.omitted));
     (measurement.server, measurement.client, measurement.time_scale) = (server, client, plan.scale.factor());

@@ -117,8 +117,7 @@ impl Log {
 
 fn judge(events: &[Event], lease_start: LeaseStart, budget: Budget) -> Judgement {
     let options = CheckOptions { ttl_ns: Some(30 * SECOND), budget, ..CheckOptions::default() };
-    let mut settings = Settings::default();
-    settings.lease_start = lease_start;
+    let settings = Settings { lease_start, ..Settings::default() };
     let judgement = judge_leases(|| events.iter().cloned(), &options, settings).unwrap();
     let stored = judge_operations(&operations(events), events.len() as u64, "lease-lock", &options, settings);
     assert_eq!(stored.unwrap(), judgement);

@@ -117,10 +117,11 @@ impl<'o> Plan<'o> {
     }
 
     pub(super) fn settings(&self) -> Settings {
-        let mut settings = Settings::default();
-        settings.lease_start = self.options.lease_start.unwrap_or_default();
-        settings.strict_nil_reads = self.options.strict_nil_reads.unwrap_or(false);
-        settings
+        Settings {
+            lease_start: self.options.lease_start.unwrap_or_default(),
+            strict_nil_reads: self.options.strict_nil_reads.unwrap_or(false),
+            ..Settings::default()
+        }
     }
 
     /// Records the models and their parameters.

@@ -106,8 +106,7 @@ fn distorted(
         if has(FilePerHost) || has(EmptyHostFile) { [0, 1, 2].map(Some).to_vec() } else { vec![None] };
     let sources: Vec<_> =
         files.into_iter().map(|host| Source::bytes(&format!("{host:?}"), file(host))).collect();
-    let mut options = Options::default();
-    options.ttl_ns = has(Lease).then_some(10_000_000_000);
+    let mut options = Options { ttl_ns: has(Lease).then_some(10_000_000_000), ..Options::default() };
     options.allowed.extend((has(Reentrant) && !has(NoHostColumn)).then_some(Gap::Reentry));
     // Any other refusal would let the gate fail for the wrong reason.
     let is_expected = |error: &str| {

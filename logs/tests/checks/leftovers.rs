@@ -241,8 +241,10 @@ fn zones_that_are_named_at_start_up_prevent_a_pass() {
             Source::bytes("a", log("UTC", "a", ["09:00:00", "09:00:20"])),
             Source::bytes("b", log(zone, "b", ["10:00:05", "10:00:09"])),
         ];
-        let mut options = Options::default();
-        options.patterns = vec![r"(?:(?<acquire>Obtained)|(?<release>Dropped)) lock (?<lock>\w+)".to_owned()];
+        let mut options = Options {
+            patterns: vec![r"(?:(?<acquire>Obtained)|(?<release>Dropped)) lock (?<lock>\w+)".to_owned()],
+            ..Options::default()
+        };
         configure(&mut options);
         check(&sources, &options).unwrap()
     };
@@ -450,8 +452,10 @@ fn the_end_of_a_lease_in_seconds_since_1970_may_show_a_zone() {
         Source::bytes("a", hold("08:20:00", "08:27:00", 1_793_694_300)),
         Source::bytes("b", hold("09:25:10", "09:28:00", 1_793_694_610)),
     ];
-    let mut options = Options::default();
-    options.patterns = vec![r"(?:(?<acquire>Obtained)|(?<release>Dropped)) lock (?<lock>\w+)".to_owned()];
+    let options = Options {
+        patterns: vec![r"(?:(?<acquire>Obtained)|(?<release>Dropped)) lock (?<lock>\w+)".to_owned()],
+        ..Options::default()
+    };
     let error = check(&sources, &options).unwrap_err().to_string();
     assert!(error.contains("--zone b=+01:00: illegal, with double holders"), "{error}");
 }

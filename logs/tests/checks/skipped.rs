@@ -18,8 +18,10 @@ fn log(events: &[&str]) -> String {
 }
 
 fn merged(files: &[String], patterns: &[&str]) -> Report {
-    let mut options = Options::default();
-    options.patterns = patterns.iter().map(|pattern| pattern.to_string()).collect();
+    let options = Options {
+        patterns: patterns.iter().map(|pattern| pattern.to_string()).collect(),
+        ..Options::default()
+    };
     let sources =
         Vec::from_iter(["a", "b", "c"].iter().zip(files).map(|(name, text)| Source::bytes(name, text)));
     check(&sources, &options).unwrap()

@@ -188,7 +188,7 @@ pub struct Grant<W> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NotGranted {
     /// The service did not respond within the client's retry budget. The lock may have been granted, unless
-    /// [`NoReply::is_certain`] holds.
+    /// [`NoReply::is_definite`] holds.
     NoReply(NoReply),
     /// The service returned this non-retryable error and did not grant the lock.
     Rejected(&'static str),
@@ -235,7 +235,7 @@ pub trait Lock: 'static {
     ) -> impl Future<Output = Result<Option<Grant<Self::Access>>, NotGranted>>;
 
     /// Waits until the lock is granted. A client that polls can delegate to
-    /// [`Attempts::until_granted`](super::retry::Attempts::until_granted).
+    /// `Attempts::until_granted`.
     ///
     /// # Errors
     /// Fails if the service rejects the request or the retry budget is exhausted.

@@ -9,8 +9,8 @@
 //! | §7, log compaction | `raft/log.rs` and `install_snapshot` |
 //! | thesis §6.4, linearizable reads | `raft/reads.rs` |
 //!
-//! [`Raft`] performs no I/O. The caller drives it with [`tick`](Raft::tick), [`receive`](Raft::receive) and
-//! [`propose`](Raft::propose), and performs the work that [`ready`](Raft::ready) returns.
+//! `Raft` performs no I/O. The caller drives it with `tick`, `receive` and
+//! `propose`, and performs the work that `ready` returns.
 
 mod election;
 mod log;

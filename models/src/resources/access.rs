@@ -19,7 +19,7 @@ pub trait ResourceAccess: 'static {
     /// Sends a request to the resource. `own` is the worker's own connection.
     ///
     /// # Errors
-    /// Fails if there is no result. The request may still take effect, unless [`NoReply::is_certain`] holds.
+    /// Fails if there is no result. The request may still take effect, unless [`NoReply::is_definite`] holds.
     fn call(
         &self,
         own: &ResourceConnection,

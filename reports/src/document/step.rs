@@ -5,7 +5,7 @@
 pub struct Step {
     /// True time since the start of the run, in nanoseconds.
     pub time_ns: u64,
-    /// The [`Entry::index`] of the described entry. For a summary, that of the first summarised action.
+    /// The `Entry::index` of the described entry. For a summary, that of the first summarised action.
     pub index: u64,
     /// The name of the acting client, node or resource. Empty for a summary.
     pub actor: String,

@@ -46,7 +46,7 @@ pub(super) fn sized(form: &Fault, ns: i64) -> Fault {
         K::SlowDisk { .. } => (K::SlowDisk { by_ns: ns }, Some(ns)),
         other => (other, Some(ns)),
     };
-    Fault { kind: kind, duration_ns, ..form.clone() }
+    Fault { kind, duration_ns, ..form.clone() }
 }
 
 /// Returns a kind's relative share of the runs. A milder or repeating version of another kind gets a small one.

@@ -153,7 +153,7 @@ impl Assessment {
         is_given: bool,
         options: &Options,
     ) -> Result<Assessment, ReviewError> {
-        let (prepared, probe) = (hunt_of(&design, Property::Data)?, Probe::new(design, options.stop)?);
+        let (prepared, probe) = (hunt_of(design, Property::Data)?, Probe::new(design, options.stop)?);
         let takeover = probe.outage(&PAUSE)?;
         let mut assessment = Assessment::scripted(design, &probe, takeover, SEEDS, prepared, options)?;
         assessment.stop_holder(&probe)?;

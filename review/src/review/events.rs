@@ -36,7 +36,7 @@ fn flush(design: &Design, options: &Options) -> Result<Option<bool>, ReviewError
     if !(FLUSH.is_of)(design.row().lock.family.fault_targets) {
         return Ok(None);
     }
-    let hunt = hunt_of(&design, Property::Data)?;
+    let hunt = hunt_of(design, Property::Data)?;
     let observe = |trial: &HuntTrial| {
         hunt.observe_alone(&hunt.config(trial), options.stop).ok_or(ReviewError::Interrupted)
     };

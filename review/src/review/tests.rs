@@ -27,7 +27,7 @@ fn design(lock: &str, fence: &str, settings: &str) -> Design {
 fn headline(design: &Design, test: Test) -> FaultTest {
     let probe = Probe::new(design, None).unwrap();
     let scenario = scaled(test, design, &probe, probe.outage(&PAUSE).unwrap()).unwrap();
-    run_seeds(design, scenario, SEEDS, &hunt_of(&design, Property::Data).unwrap(), &Options::default())
+    run_seeds(design, scenario, SEEDS, &hunt_of(design, Property::Data).unwrap(), &Options::default())
         .unwrap()
 }
 

@@ -11,7 +11,7 @@ use fencepost_models::workload::WorkloadInfo;
 pub struct Expectation {
     /// The rows to check.
     pub selector: Selector,
-    /// The assertions, except those on a [`Measure`]: see [`Scenario::bounds_of`](crate::Scenario::bounds_of).
+    /// The assertions, except those on a [`Measure`]: see `Scenario::bounds_of`.
     pub checks: Vec<Check>,
     /// The 1-based line in the file.
     pub line: usize,

@@ -1,5 +1,5 @@
 //! The key tables of a scenario file, which drive the parser, the reference and the editor schema. The keys of
-//! faults are in [`crate::fault`].
+//! faults are in [`crate::definition::fault`].
 
 mod expect;
 mod head;

@@ -48,7 +48,7 @@ const LATE_REQUESTS: [Count; 3] = [Count::StaleAccepted, Count::StaleRejected, C
 /// Marks the rows that show no anomaly only because their fault is too small for the lease.
 ///
 /// If the lease is longer than the one that a built-in fault was written for, the row becomes inconclusive.
-/// Any other such row keeps its verdicts, with a [note](RowResult::small_fault_note). For results from real
+/// Any other such row keeps its verdicts, with a note. For results from real
 /// servers, `model` is the simulated lock that stands in for the client, and `scenario` has the times before
 /// they were scaled.
 ///

@@ -1,6 +1,6 @@
 //! Builds the scenarios that try one cause of an incident on a design. The catalogue in `failure` calls these methods.
 //!
-//! Suppose that a job with a 30 s lease ran twice, 40 s apart. To try a paused holder, its entry asks for a [`Load`] of one
+//! Suppose that a job with a 30 s lease ran twice, 40 s apart. To try a paused holder, its entry asks for a `Load` of one
 //! job for each of two clients, and a pause that outlasts the lease. The result is a [`Form`]: that scenario, and a control
 //! without the pause. The cause counts only if the scenario shows the symptom and the control does not.
 

@@ -1,6 +1,6 @@
 //! One run to play: its timeline, its cluster view and the captions of its steps, all driven by one playhead.
 //!
-//! Lessons, reports and the playground share it. A page includes [`STYLE`] and [`SCRIPT`] once, and calls
+//! Lessons, reports and the playground share it. A page includes `STAGE_STYLE` and `STAGE_SCRIPT` once, and calls
 //! `new Stage(figure, { interactive })` on each figure from [`html`]. Without the script, a figure shows the timeline
 //! and the outcome.
 

@@ -1,6 +1,6 @@
 //! States which faults and settings a failure needs, and how that is known.
 //!
-//! The evidence is an [`Attribution`]: the result of experiments that repeat the run without each fault and setting.
+//! The evidence is an `Attribution`: the result of experiments that repeat the run without each fault and setting.
 
 use fencepost_checker::Finding;
 use fencepost_checker::finding::FindingKind;

@@ -114,7 +114,7 @@ pub enum Keeper {
 }
 
 impl Stall {
-    /// Explains the [long outage](Case::long_outage) of a run. Returns `None` if there is none, or if the
+    /// Explains the long outage of a run. Returns `None` if there is none, or if the
     /// lock was held on purpose, as with `lock_at_least`.
     pub fn of(case: &Case<'_>, chronicle: &Chronicle) -> Option<Stall> {
         let outage = case.long_outage()?;

@@ -3,7 +3,7 @@
 //! A run can come out clean for the wrong reason: the fault may miss, or no work may get done. Neither counts
 //! as a fix. A fix for one seed is evidence, not proof.
 //!
-//! `advice::trial` runs the seed again with the change, and [`Baseline::judge`] compares the two runs. A
+//! `advice::trial` runs the seed again with the change, and `Baseline::judge` compares the two runs. A
 //! second replica that halves an outage but admits a double holder, for example, is no fix for that outage.
 
 use fencepost_checker::analysis::{Counts, Outage};

@@ -1,6 +1,6 @@
 //! Summarises the SQL that passes through a proxy, from its tokens.
 //!
-//! Each statement gets a text to show, a *signature* by which it is found again in another run, and a [`Kind`]:
+//! Each statement gets a text to show, a *signature* by which it is found again in another run, and a `Kind`:
 //!
 //! ```text
 //! sent        UPDATE locks SET owner='a1' WHERE id = $1      with the parameter 7

@@ -21,17 +21,19 @@ fn cards() -> Vec<Value> {
         std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/.ci/libraries.jsonl")).unwrap();
     let card = |line: &str| {
         let stored: Value = serde_json::from_str(line).unwrap();
-        let mut audit = Audit::default();
-        audit.adapter = stored["adapter"].as_str().map(Into::into);
-        audit.library = stored["library"].as_str().unwrap().into();
-        audit.server_kind = stored["server_kind"].as_str().unwrap().into();
-        audit.is_election = stored["election"] == true;
-        audit.results = (Check::ALL.iter())
-            .filter(|check| {
-                check.severity() != Severity::Caution && stored["statuses"][check.name()] == "failed"
-            })
-            .map(|check| CheckResult::new(*check, Status::Failed, String::new()))
-            .collect();
+        let audit = Audit {
+            adapter: stored["adapter"].as_str().map(Into::into),
+            library: stored["library"].as_str().unwrap().into(),
+            server_kind: stored["server_kind"].as_str().unwrap().into(),
+            is_election: stored["election"] == true,
+            results: (Check::ALL.iter())
+                .filter(|check| {
+                    check.severity() != Severity::Caution && stored["statuses"][check.name()] == "failed"
+                })
+                .map(|check| CheckResult::new(*check, Status::Failed, String::new()))
+                .collect(),
+            ..Audit::default()
+        };
         serde_json::from_str(&fencepost_audit::library::report::json(&audit)).unwrap()
     };
     stored.lines().map(card).collect()

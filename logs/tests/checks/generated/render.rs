@@ -272,8 +272,10 @@ impl Layout {
             _ => vec![file(None)],
         };
         files.retain(|text| !text.is_empty());
-        let mut options = Options::default();
-        options.order = matches!(self.order, Order::Host).then_some(fencepost_logs::Order::Time);
+        let mut options = Options {
+            order: matches!(self.order, Order::Host).then_some(fencepost_logs::Order::Time),
+            ..Options::default()
+        };
         if matches!(self.program, Program::Own | Program::Async) {
             options.patterns =
                 [r"(?<acquire>Obtained) lock (?<lock>\S+)", r"(?<release>Dropped) lock (?<lock>\S+)"]

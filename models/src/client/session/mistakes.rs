@@ -21,8 +21,7 @@ impl<L: Lock> Session<L> {
         Ok(match self.end_acquire(&op, outcome)? {
             Some(grant) => self.start_holding(&op, &context, grant),
             None => {
-                let grant =
-                    Grant { token: None, sent_ns, attempts: 1, decided_by: Decider::Client, access: access };
+                let grant = Grant { token: None, sent_ns, attempts: 1, decided_by: Decider::Client, access };
                 let held = self.believe(&op, &context, grant);
                 held.is_granted.set(false);
                 held

@@ -49,7 +49,7 @@ pub struct Item<V> {
 ///
 /// # Errors
 /// Every request fails with [`NoReply`] if the server does not respond. A write may then still take effect,
-/// unless [`NoReply::is_certain`].
+/// unless [`NoReply::is_definite`].
 #[derive(Debug)]
 pub struct Kv<V = ()> {
     client: Rc<Client>,

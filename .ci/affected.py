@@ -53,6 +53,8 @@ ROOT_TESTS = Needs(tests=frozenset(["^fencepost "]))
 REAL_SERVERS = steps("hidden live audit") | full("live job_audits")
 # These subjects run commands of every kind.
 ANY_COMMAND = subjects("cli manual released") | steps("docs")
+# What the HTML pages, the samples in the manual and the benchmarks need.
+PAGES = steps("browser") | full("live benches")
 # The tests of a custom lock, and the examples.
 CUSTOM_LOCKS = Needs(tests=frozenset([r"^fencepost ((defects|names):.*|\w+)$"]))
 
@@ -65,9 +67,9 @@ CRATES = {
     "input": Needs(),
     "reports": Needs(),
     "servers": Needs(),
-    "logs": subjects("logs html audit symptom::logs review::sizing") | steps("browser") | full("fresh_seeds benches live"),
+    "logs": subjects("logs html audit symptom::logs review::sizing") | PAGES | full("fresh_seeds"),
     "scenarios": ROOT_TESTS | steps("tools browser") | full("all_seeds fresh_seeds benches madsim"),
-    "review": subjects("review symptom hunt html") | CUSTOM_LOCKS | steps("tools browser") | full("all_seeds benches live"),
+    "review": subjects("review symptom hunt html") | CUSTOM_LOCKS | PAGES | steps("tools") | full("all_seeds"),
     "job": subjects("job") | steps("audit") | full("live job_audits"),
     "audit": subjects("audit symptom") | steps("hidden live audit tools") | full("live libraries"),
     "web": steps("clippy") | full("web"),

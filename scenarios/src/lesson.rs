@@ -211,7 +211,7 @@ impl Lesson {
         Ok((before, after))
     }
 
-    /// Runs each variant in [`Lesson::variants`] with the same seed and timeline window.
+    /// Runs each variant in `Lesson::variants` with the same seed and timeline window.
     ///
     /// # Errors
     /// Fails if a variant is invalid or makes the run impossible. No lesson in [`COURSE`] does.

@@ -83,7 +83,7 @@ impl NoReply {
     }
 
     /// Returns `true` if the request was not executed and never will be.
-    pub(crate) fn is_definite(self) -> bool {
+    pub fn is_definite(self) -> bool {
         matches!(self, NoReply::NotSent | NoReply::Error(_))
     }
 }

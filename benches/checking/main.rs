@@ -203,8 +203,8 @@ fn register(criterion: &mut Criterion) {
 
 /// A text log in which one line in a hundred concerns a lock. With `clock` in each other line, none can be skipped unparsed.
 fn text_logs(criterion: &mut Criterion) {
-    let mut options = fencepost_logs::Options::default();
-    options.patterns = vec![r"(?:(?<acquire>Obtained)|(?<release>Released)) lock (?<lock>\S+)".to_owned()];
+    let patterns = vec![r"(?:(?<acquire>Obtained)|(?<release>Released)) lock (?<lock>\S+)".to_owned()];
+    let options = fencepost_logs::Options { patterns, ..Default::default() };
     let mut group = criterion.benchmark_group("a text log, 50,000 lines");
     group.sample_size(10);
     for (name, word) in [("skipped", "table"), ("parsed", "clock")] {

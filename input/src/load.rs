@@ -12,6 +12,9 @@ use crate::shell::STDIN;
 /// The size limit of a scenario file. Real ones are a page or two long.
 pub const FILE_BYTES_MAX: u64 = 1 << 20;
 
+/// The `format` of a job file, by which the reader of scenarios also recognises one.
+pub const JOB_FORMAT: &str = "fencepost.job/1";
+
 /// An error from loading a scenario.
 #[expect(missing_docs, reason = "the error messages document the fields")]
 #[derive(Debug, Error)]

@@ -1,7 +1,7 @@
 //! A step-by-step narrative of one run, for readers who are new to fencing.
 //!
 //! A [`Story`] is plain data: a setup section, timed [`Step`]s and closing [`Section`]s.
-//! [`terminal::story`](crate::story::text) renders it in columns. It is built in stages:
+//! [`text`] renders it in columns. It is built in stages:
 //!
 //! - `plot` indexes the whole run, so that later stages can look ahead, and `cast` names its participants;
 //! - `narrator` turns each significant entry into a line, using `sentences` and tracking `state`;

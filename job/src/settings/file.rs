@@ -2,15 +2,12 @@
 
 use fencepost_input::diagnostic::{Problem, ScenarioError};
 use fencepost_input::key::{Absent, Key, Value, key};
-use fencepost_input::load::{self, LoadError};
+use fencepost_input::load::{self, JOB_FORMAT, LoadError};
 use fencepost_input::section::{Reader, Section};
 use fencepost_input::shell::{STDIN, quoted};
 use toml::de::{DeTable, DeValue};
 
 use crate::settings::{Job, Setting};
-
-/// The name and version of the format.
-pub(crate) const FORMAT: &str = "fencepost.job/1";
 
 /// The key `format`. Only its name and its example are used.
 const FORMAT_KEY: Key = key("format", Value::Line, Absent::Means(""), "", "\"fencepost.job/1\"");
@@ -87,7 +84,7 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Job {
     let names = [FORMAT_KEY.name].into_iter().chain(Setting::KEYS.map(|(_, name)| name));
     let (mut file, mut job) = (Section::new("a job file", names, table, 0..0), Job::default());
     let format = file.take(&FORMAT_KEY);
-    if format.as_ref().is_none_or(|entry| entry.value.as_str() != Some(FORMAT)) {
+    if format.as_ref().is_none_or(|entry| entry.value.as_str() != Some(JOB_FORMAT)) {
         let problem = Problem::new(format.map_or(0..0, |entry| entry.at), "this is not a job file");
         let help =
             "`fencepost audit --job COMMAND --print` prints one; a design file goes to `fencepost review`";

@@ -48,7 +48,7 @@ impl LedgerQuery {
 pub(crate) enum Refusal {
     /// The ledger rejected the request, so it had no effect.
     Rejected(RefuseReason),
-    /// The request produced no result. It may still take effect, unless [`NoReply::is_certain`] holds.
+    /// The request produced no result. It may still take effect, unless [`NoReply::is_definite`] holds.
     Unknown(NoReply),
 }
 

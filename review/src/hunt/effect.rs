@@ -52,7 +52,7 @@ pub(super) fn sized(form: &Fault, ns: i64) -> Fault {
 /// Returns a kind's relative share of the runs. A milder or repeating version of another kind gets a small one.
 pub(super) fn weight(kind: &FaultKindInfo) -> usize {
     use FaultKind as K;
-    match kind.kind.clone() {
+    match kind.kind {
         K::System { .. } => 4,
         K::Pause { .. } | K::HoldMessage { .. } | K::Cut { .. } => 8,
         K::Kill | K::PowerOff | K::ClockStep { .. } | K::Isolate | K::Partition { .. } => 4,

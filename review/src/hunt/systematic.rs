@@ -237,7 +237,7 @@ fn size_choices(form: &Fault, is_client: bool) -> [SizeChoice; 2] {
     let has_client_end = is_client || form.kind.other().is_some_and(scene::is_client);
     let is_on_client_link = has_client_end && kinds::is_in_network(&form.kind);
     let is_minor = effect::weight(kinds::of(&form.kind)) == 1;
-    match (form.kind.clone(), starts_job(&form.trigger)) {
+    match (&form.kind, starts_job(&form.trigger)) {
         // A system's own fault has no size.
         (FaultKind::System { .. }, is_early) => [Shortest, if is_early { Shortest } else { None }],
         // The faults at messages cover every step of a client's exchanges.

@@ -1,6 +1,6 @@
 //! Decides whether a reviewed design passes, on which conditions, and how it ranks among others.
 //!
-//! `batch::review` runs the tests and searches, and collects their results as `Evidence`. From that follow
+//! The review runs the tests and searches, and collects their results as `Evidence`. From that follow
 //! the [`Defect`]s, of which a passing design has none, and the [`Condition`]s that the team must confirm.
 //!
 //! ```text

@@ -1,7 +1,7 @@
 //! Proposes the changes to test on a cause that has reproduced an incident.
 //!
 //! If a 25 min job outlasted a 10 min lease, the candidates are a renewal, a longer lease and each fence that the design can
-//! take. `batch::incident` runs each candidate, and reports only those that help.
+//! take. A diagnosis runs each candidate, and reports only those that help.
 
 use std::time::Duration;
 

@@ -14,6 +14,7 @@ mod per_lock;
 
 use fencepost_input::diagnostic::{Problem, ScenarioError};
 use fencepost_input::key;
+use fencepost_input::load::JOB_FORMAT;
 use fencepost_input::section::{Piece, Reader, Section, table};
 use fencepost_models::catalogue::{self, WORKLOADS};
 use toml::de::DeTable;
@@ -56,7 +57,7 @@ pub fn is_design(text: &str) -> bool {
 /// Returns the error for a TOML file that is not meant as a scenario, whose keys would each be reported otherwise.
 fn other_kind_of_file(table: &DeTable<'_>, text: &str) -> Option<Problem> {
     let format = table.get(keys::FORMAT_KEY.name).and_then(|format| format.get_ref().as_str());
-    if format == Some("fencepost.job/1") {
+    if format == Some(JOB_FORMAT) {
         let problem = Problem::new(0..0, "this is a job file, not a scenario");
         return Some(problem.help("run it with `fencepost audit`"));
     }

@@ -2,7 +2,7 @@
 //!
 //! `example` chooses the run, `table` counts the anomalies, and `advice` says what each failing lock needs. With
 //! `--set`, the table of `comparison` shows what the settings changed instead. The four *headline* scenarios show only
-//! the locks of their `lineup`. The full tables are in `terminal::summary`.
+//! the locks of their `lineup`. The full tables are in `screen::summary`.
 
 mod advice;
 mod comparison;

@@ -94,7 +94,7 @@ fn check(fault: &Template, subject: &Subject) -> Result<(), String> {
 
 fn check_kind(fault: &Template, subject: &Subject) -> Result<(), String> {
     use FaultKind::{ClockStep, Cut, HoldMessage, Isolate, Kill, Partition, Pause, PowerOff, SlowLink};
-    match fault.kind.clone() {
+    match fault.kind {
         ClockStep { .. } if is_client(&fault.target) => Err(CLIENT_CLOCK.to_owned()),
         ClockStep { .. } => subject
             .server

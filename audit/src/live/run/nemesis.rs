@@ -99,15 +99,14 @@ fn plan_effects(run: &Run<'_>, index: usize) -> Step<Vec<Effect>> {
     let fault = &run.config.faults[index];
     let mut random = RngStream::new(run.config.seed, RngDomain::Victims, index as u32);
     let mut victims = candidates(run, index, &fault.target)?;
-    let kind = fault.kind.clone();
-    let is_partition = matches!(kind, FaultKind::Partition { .. });
+    let is_partition = matches!(fault.kind, FaultKind::Partition { .. });
     match &fault.target {
         Target::Some { share, .. } => victims.truncate(share.of(victims.len())),
         _ if is_partition => random.shuffle(&mut victims),
         _ => victims.truncate(1),
     }
     let each = |effect: &mut dyn FnMut(Node) -> Effect| victims.iter().copied().map(effect).collect();
-    Ok(match &kind {
+    Ok(match &fault.kind {
         FaultKind::Pause { .. } => each(&mut Effect::Pause),
         FaultKind::Kill => each(&mut Effect::Kill),
         FaultKind::PowerOff => each(&mut Effect::PowerOff),

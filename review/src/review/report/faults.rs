@@ -22,30 +22,30 @@ pub(super) fn condition(example: &Counterexample) -> String {
 
 /// Returns a fault as a clause that can follow "if".
 fn event(fault: &Template) -> String {
-    use FaultKind as A;
-    let predicate = match fault.kind.clone() {
-        A::HoldMessage { .. } => return "the network delays a message".to_owned(),
-        A::Cut { .. } | A::Isolate | A::Flap { .. } | A::Partition { .. } => {
+    use FaultKind as K;
+    let predicate = match fault.kind {
+        K::HoldMessage { .. } => return "the network delays a message".to_owned(),
+        K::Cut { .. } | K::Isolate | K::Flap { .. } | K::Partition { .. } => {
             return "the network is partitioned".to_owned();
         }
-        A::Pause { .. } => "pauses",
-        A::Busy => "is blocked by a computation",
-        A::Terminate => "shuts down",
-        A::Kill => "crashes",
-        A::PowerOff => "loses power",
-        A::ClockStep { .. } | A::ClockStrobe { .. } => "has a clock that jumps",
-        A::ClockRate { .. } | A::ClockRamp { .. } | A::ClockSlew { .. } => "has a clock that drifts",
-        A::SlowLink { .. } => "has a slow network",
-        A::LosePackets { .. } | A::DuplicatePackets { .. } | A::ReorderPackets { .. } => {
+        K::Pause { .. } => "pauses",
+        K::Busy => "is blocked by a computation",
+        K::Terminate => "shuts down",
+        K::Kill => "crashes",
+        K::PowerOff => "loses power",
+        K::ClockStep { .. } | K::ClockStrobe { .. } => "has a clock that jumps",
+        K::ClockRate { .. } | K::ClockRamp { .. } | K::ClockSlew { .. } => "has a clock that drifts",
+        K::SlowLink { .. } => "has a slow network",
+        K::LosePackets { .. } | K::DuplicatePackets { .. } | K::ReorderPackets { .. } => {
             "has an unreliable network"
         }
-        A::SlowDisk { .. } => "has a slow disk",
-        A::FullDisk => "has a full disk",
-        A::LyingFsync | A::FailingFsync => "has a disk that does not sync",
-        A::RestoreBackup => "is restored from a backup",
-        A::System { name: SystemKind::Flush } => "is flushed",
-        A::System { name: SystemKind::SlotMigration } => "migrates the lock's slot",
-        A::System { name: SystemKind::AbandonedMigration } => "abandons a migration of the lock's slot",
+        K::SlowDisk { .. } => "has a slow disk",
+        K::FullDisk => "has a full disk",
+        K::LyingFsync | K::FailingFsync => "has a disk that does not sync",
+        K::RestoreBackup => "is restored from a backup",
+        K::System { name: SystemKind::Flush } => "is flushed",
+        K::System { name: SystemKind::SlotMigration } => "migrates the lock's slot",
+        K::System { name: SystemKind::AbandonedMigration } => "abandons a migration of the lock's slot",
     };
     let many = if matches!(fault.target, Target::Some { share: Share::Majority | Share::All, .. }) {
         "more than one"

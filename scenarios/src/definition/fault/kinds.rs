@@ -8,7 +8,7 @@ mod system;
 
 use std::mem::discriminant;
 
-use fencepost_input::key::{Key, Value};
+use fencepost_input::key::{Absent, Key, Value, key};
 use fencepost_sim::fault::{FaultKind as Effect, PauseCause, Shape, Target};
 
 use super::keys::{DURATION, FAULT, LASTS_NEEDED};
@@ -193,5 +193,5 @@ const fn word(
     meaning: &'static str,
     example: &'static str,
 ) -> Key {
-    fencepost_input::key::key(name, value, fencepost_input::key::Absent::Default(default), meaning, example)
+    key(name, value, Absent::Default(default), meaning, example)
 }

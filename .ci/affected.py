@@ -53,10 +53,6 @@ ROOT_TESTS = Needs(tests=frozenset(["^fencepost "]))
 REAL_SERVERS = steps("hidden live audit") | full("live job_audits")
 # These subjects run commands of every kind.
 ANY_COMMAND = subjects("cli manual released") | steps("docs")
-# What the HTML pages, the samples in the manual and the benchmarks need.
-PAGES = steps("browser") | full("live benches")
-# The tests of a custom lock, and the examples.
-CUSTOM_LOCKS = Needs(tests=frozenset([r"^fencepost ((defects|names):.*|\w+)$"]))
 
 # What a crate needs beyond its own tests and those of the crates that depend on it.
 CRATES = {
@@ -67,9 +63,10 @@ CRATES = {
     "input": Needs(),
     "reports": Needs(),
     "servers": Needs(),
-    "logs": subjects("logs html audit symptom::logs review::sizing") | PAGES | full("fresh_seeds"),
-    "scenarios": ROOT_TESTS | steps("tools browser") | full("all_seeds fresh_seeds benches madsim"),
-    "review": subjects("review symptom hunt html") | CUSTOM_LOCKS | PAGES | steps("tools") | full("all_seeds"),
+    "logs": full("fresh_seeds"),
+    "scenarios": full("fresh_seeds madsim"),
+    # The tests of scenarios and replays also run a review, a hunt or a suite.
+    "review": ROOT_TESTS | steps("tools browser") | full("all_seeds benches live"),
     "job": subjects("job") | steps("audit") | full("live job_audits"),
     "audit": subjects("audit symptom") | steps("hidden live audit tools") | full("live libraries"),
     "web": steps("clippy") | full("web"),

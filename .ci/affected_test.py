@@ -57,6 +57,10 @@ class MapTest(unittest.TestCase):
         for crate in ["job", "logs", "reports"]:
             self.assertFalse(selects(known("models/src/lib.rs"), f"fencepost-{crate} test"), crate)
 
+    def test_a_review_selects_the_other_subjects_that_run_one(self) -> None:
+        for subject in ["scenarios::idle_faults", "replay::outages"]:
+            self.assertTrue(selects(known("review/src/lib.rs"), f"fencepost {subject}::test"), subject)
+
     def test_an_unknown_path_selects_everything(self) -> None:
         for path in ["new/lib.rs", "job/Cargo.toml", "job/build.rs", "tests/checks/new.rs", ".ci/gate", "build.rs"]:
             self.assertIsNone(needs_of(path), path)

@@ -17,38 +17,16 @@ use std::path::{Path, PathBuf};
 use fencepost_servers::intercept::sockets::{self, is_localhost};
 use fencepost_servers::intercept::{Address, Attempt, Usage};
 
-use super::lookups::Lookups;
+use super::lookups::{Lookups, is_name_cache, is_name_lookup, is_name_server};
 use super::obstacles;
 use super::settings::{Settings, Source, lacks_variable};
 use super::targets::{self, Database, Target};
 use crate::result::Obstacle;
-use crate::result::contact::{Access, Actor, Contact};
+use crate::result::contact::{Access, Actor, Contact, TELEMETRY_PORTS};
 use crate::servers::variables::is_always_set;
 use crate::settings::Job;
 use crate::settings::address::AddressPattern;
 
-/// The port of DNS, which uses UDP and TCP.
-const DNS_PORT: u16 = 53;
-/// The port of multicast DNS. It uses only UDP, so a TCP connection to this port reaches another server.
-const MDNS_PORT: u16 = 5353;
-/// The ports to which glibc, Go and musl connect a UDP socket in order to sort the addresses of a name. That
-/// only makes the kernel choose a route, and sends nothing.
-const SORTING_PORTS: [u16; 3] = [0, 9, 65535];
-/// The directories of the daemons that look up hosts and users for the C library.
-const NAME_SERVICES: [&str; 8] = [
-    "/run/nscd/",
-    "/run/nslcd/",
-    "/run/avahi-daemon/",
-    "/run/samba/winbindd/",
-    RESOLVER,
-    "/run/systemd/userdb/",
-    "/run/systemd/machine/",
-    "/var/lib/sss/pipes/",
-];
-/// The directory of the one such daemon that looks up only hosts.
-const RESOLVER: &str = "/run/systemd/resolve/";
-/// The TCP ports of syslog, Graphite, StatsD, Datadog's agent and OpenTelemetry.
-const TELEMETRY_PORTS: [u16; 9] = [514, 601, 6514, 2003, 2004, 8125, 8126, 4317, 4318];
 /// The starts of the paths of the system log's sockets.
 const SYSTEM_LOGS: [&str; 2] = ["/dev/log", "/run/systemd/journal/"];
 /// The most addresses that are recorded. The audit stops at the next one, because the verdict must name every
@@ -119,6 +97,9 @@ impl Rules {
         if earlier.is_some_and(|index| self.entries[index].contact.access != Access::Refused) {
             return Ok(true);
         }
+        if is_name_cache(address) {
+            return Ok(false);
+        }
         if actor == Actor::Job && is_name_server(address) {
             self.record_lookup(attempt);
         }
@@ -144,38 +125,13 @@ impl Rules {
         }
     }
 
-    /// Returns the hosts that the job may have failed to resolve. If no setting names one, and no connection
-    /// explains its queries, the name server stands for the unknown host.
-    fn unresolved(&mut self) -> Vec<Contact> {
-        let Some(server) = self.lookups.server.clone() else { return Vec::new() };
-        let unnamed = Contact {
-            address: server.to_string(),
-            host: None,
-            sources: Vec::new(),
-            is_udp: false,
-            endpoint: None,
-            http_variable: None,
-            is_telemetry: false,
-            actor: Actor::Job,
-            access: Access::Unresolved,
-        };
-        let mut targets = self.lookups.unresolved();
-        let is_remote = |entry: &Entry| matches!(entry.address, Address::Ip(ip) if !is_localhost(ip.ip()));
-        if targets.is_empty() && !self.entries.iter().any(is_remote) {
-            let is_allowed = self.allowed.iter().any(|pattern| self.matches(pattern, &server));
-            return Vec::from_iter((!is_allowed).then_some(unnamed));
-        }
-        targets.retain(|Target { address, .. }| {
-            self.allowed.iter().all(|pattern| pattern.host != address.host)
-                && address.port.is_none_or(|port| !TELEMETRY_PORTS.contains(&port))
-        });
-        let named = |target: Target| Contact {
-            address: target.address.to_string(),
-            sources: vec![target.origin()],
-            http_variable: (target.is_http && !target.variable.is_empty()).then_some(target.variable),
-            ..unnamed.clone()
-        };
-        targets.into_iter().map(named).collect()
+    /// Returns `true` if the user has accepted the job's lookups, or a connection already makes the audit inconclusive.
+    fn are_lookups_settled(&self, server: &Address) -> bool {
+        let is_remote = |entry: &&Entry| matches!(entry.address, Address::Ip(ip) if !is_localhost(ip.ip()));
+        let settles =
+            |Entry { contact, .. }: &Entry| contact.access == Access::Unchecked || contact.limits_the_test();
+        self.entries.iter().filter(is_remote).any(settles)
+            || self.allowed.iter().any(|pattern| pattern.needs_lookup() || self.matches(pattern, server))
     }
 
     /// Returns `true` if every socket that can receive the attempt is one that the job has bound itself.
@@ -260,9 +216,7 @@ impl Rules {
     fn contact(&self, attempt: &Attempt, targets: &[Target], actor: Actor, access: Access) -> Contact {
         let mut seen = BTreeSet::new();
         let distinct = targets.iter().filter(|target| seen.insert(&target.variable));
-        let mut hosts = targets.iter().map(|target| &target.address).filter(|pattern| !pattern.is_socket());
-        let named_host =
-            hosts.find(|pattern| pattern.host != "localhost" && pattern.host.parse::<IpAddr>().is_err());
+        let named_host = targets.iter().map(|target| &target.address).find(|pattern| pattern.needs_lookup());
         // The job has used the real address in a variable that `--http` was meant to replace.
         let is_bypassed = |endpoint: &&String| targets.iter().any(|target| target.variable == **endpoint);
         Contact {
@@ -318,7 +272,8 @@ impl Rules {
     /// It leaves out a UDP peer with the port of a connection: the C library has only sorted the addresses of
     /// a name.
     pub(super) fn contacts(&mut self) -> Vec<Contact> {
-        let unresolved = self.unresolved();
+        let are_settled = self.lookups.server().is_none_or(|server| self.are_lookups_settled(server));
+        let unresolved = self.lookups.unresolved(&self.allowed, are_settled);
         let is_shown = |entry: &&Entry| {
             let is_its_connection = |other: &Entry| {
                 other.usage == Usage::Connection && port_of(&other.address) == port_of(&entry.address)
@@ -371,25 +326,5 @@ fn is_telemetry(attempt: &Attempt) -> bool {
         Address::Unix(path) => {
             SYSTEM_LOGS.iter().any(|log| path.starts_with(log)) || sockets::is_unix_datagram(attempt.socket)
         }
-    }
-}
-
-/// Returns `true` for a server that the C library asks for a host which `/etc/hosts` lacks.
-fn is_name_server(address: &Address) -> bool {
-    match address {
-        Address::Ip(address) => address.port() == DNS_PORT,
-        Address::Unix(path) => path.starts_with(RESOLVER) && Path::new(path).exists(),
-    }
-}
-
-/// Returns `true` if the attempt is part of looking up a host or a user.
-fn is_name_lookup(attempt: &Attempt) -> bool {
-    match &attempt.address {
-        Address::Ip(address) => {
-            address.port() == DNS_PORT
-                || attempt.usage != Usage::Connection && address.port() == MDNS_PORT
-                || attempt.usage == Usage::DatagramPeer && SORTING_PORTS.contains(&address.port())
-        }
-        Address::Unix(path) => NAME_SERVICES.iter().any(|directory| path.starts_with(directory)),
     }
 }

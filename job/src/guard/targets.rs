@@ -11,7 +11,6 @@
 //! ```
 
 use std::fmt;
-use std::net::IpAddr;
 
 use fencepost_input::pattern::pattern;
 use fencepost_input::secrets::RawUrl;
@@ -177,10 +176,9 @@ impl Target {
 
     /// Returns `true` if the host needs no name server, or may be sent to one.
     pub(super) fn may_be_resolved(&self) -> bool {
-        let AddressPattern { host, .. } = &self.address;
         // A command is split at each space, even in a password. Its processes show the whole words.
         let is_public = !self.may_be_secret && self.source != Source::Command;
-        is_public || self.address.is_socket() || host == "localhost" || host.parse::<IpAddr>().is_ok()
+        is_public || !self.address.needs_lookup()
     }
 
     /// Returns a phrase such as `DIRECT_URL in .env`.

@@ -179,6 +179,28 @@ fn a_server_on_the_port_of_multicast_dns_is_no_name_lookup() {
 }
 
 #[test]
+fn only_the_user_can_settle_a_lookup_whose_host_is_unknown() {
+    let untested = |allowed: &[&str], other: Address| {
+        let allowed_addresses = allowed.iter().map(|text| text.parse().unwrap()).collect();
+        let mut rules = Rules::new(&Job { allowed_addresses, ..Job::default() }, Settings::default());
+        let name_server = Address::Ip(([192, 0, 2, 53], 53).into());
+        let admitted = [other, name_server].map(|address| {
+            let attempt = Attempt { caller: 0, address, usage: Usage::Datagram, socket: 0 };
+            rules.admits(&attempt, Actor::Job).unwrap()
+        });
+        let contacts = rules.contacts().into_iter().filter(|contact| contact.limits_the_test());
+        (admitted, Vec::from_iter(contacts.map(|contact| contact.address)).join(" "))
+    };
+    let metrics = || Address::Ip(([192, 0, 2, 1], 8125).into());
+    assert_eq!(untested(&[], metrics()), ([false, true], "192.0.2.53:53".to_owned()));
+    assert_eq!(untested(&["192.0.2.1"], metrics()), ([true, true], "192.0.2.53:53".to_owned()));
+    assert_eq!(untested(&["192.0.2.53:53"], metrics()), ([false, true], String::new()));
+    // Without nscd, the C library sends the query itself.
+    let nscd = Address::Unix("/run/nscd/socket".to_owned());
+    assert_eq!(untested(&["192.0.2.53:53"], nscd), ([false, true], String::new()));
+}
+
+#[test]
 fn a_variable_is_missing_only_from_an_intact_environment() {
     let environments: [&[u8]; 4] = [b"", b"A=DB_HOST=1\0", b"A=1\0DB_HOST=\0", b"worker: idle\0\0\0"];
     assert_eq!(environments.map(|environ| lacks_variable(environ, "DB_HOST")), [true, true, false, false]);

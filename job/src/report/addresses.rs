@@ -64,7 +64,7 @@ fn unresolved_hosts(contacts: &[&Contact]) -> Option<String> {
         true => format!(
             "The job looked up a host and did not connect to it, so the name may not resolve here. {untested} If it \
              is an HTTP API, have the job read its URL from a variable, and pass that to --http. If the job's work \
-             does not depend on it, add --allow-address {}, which is the name server.",
+             does not depend on it, as with metrics, add --allow-address {}, which is the name server.",
             quoted(&first.address)
         ),
         false => format!(

@@ -5,6 +5,9 @@
 
 use std::fmt;
 
+/// The TCP ports of syslog, Graphite, StatsD, Datadog's agent and OpenTelemetry.
+pub(crate) const TELEMETRY_PORTS: [u16; 9] = [514, 601, 6514, 2003, 2004, 8125, 8126, 4317, 4318];
+
 /// An address outside the audit that a job tried to reach.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Contact {

@@ -2,7 +2,7 @@
 //! that job's configuration names it.
 
 use std::fmt;
-use std::net::Ipv6Addr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::str::FromStr;
 
 /// A host and perhaps a port, or a Unix socket.
@@ -18,6 +18,11 @@ impl AddressPattern {
     /// Returns `true` for a Unix socket.
     pub fn is_socket(&self) -> bool {
         self.host.starts_with(['/', '@']) || self.host.starts_with("./")
+    }
+
+    /// Returns `true` for a host name that only a name server may know.
+    pub fn needs_lookup(&self) -> bool {
+        !self.is_socket() && self.host != "localhost" && self.host.parse::<IpAddr>().is_err()
     }
 }
 

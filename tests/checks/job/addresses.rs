@@ -276,7 +276,10 @@ fn real_jobs_do_not_pass_by_swallowing_a_failed_lookup() {
     let report = run("pay.invalid", "", 5);
     assert_says(&report, &["the name may not resolve"]);
     let server = report.split_whitespace().find(|word| word.ends_with(":53,")).unwrap();
-    run("pay.invalid", &format!("--allow-address {}", server.trim_end_matches(',')), 0);
+    let allowed = format!("--allow-address {}", server.trim_end_matches(','));
+    run("pay.invalid", &allowed, 0);
+    // An address that needs no lookup explains none.
+    run("pay.invalid", "--allow-address localhost:9200 --allow-address 192.0.2.1:9200", 5);
 
     fs::write(sandbox.path(".env"), "PAY_URL=https://pay.invalid").unwrap();
     assert_says(
@@ -285,7 +288,10 @@ fn real_jobs_do_not_pass_by_swallowing_a_failed_lookup() {
     );
     run("localhost", "", 0);
     fs::write(sandbox.path(".env"), "STATSD_HOST=metrics.invalid:8125").unwrap();
-    run("metrics.invalid", "", 0);
+    // The job's query may have been for any host, and not only for the one in its settings.
+    assert_says(&run("pay.invalid", "", 5), &[&allowed]);
+    run("metrics.invalid", &allowed, 0);
+    run("metrics.invalid", "--allow-address metrics.invalid", 0);
 }
 
 #[test]

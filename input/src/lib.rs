@@ -20,3 +20,4 @@ pub mod server;
 pub mod shell;
 pub mod source;
 pub mod source_code;
+pub mod text;

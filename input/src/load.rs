@@ -8,6 +8,7 @@ use thiserror::Error;
 use crate::diagnostic::ScenarioError;
 use crate::nearest::after_colon;
 use crate::shell::STDIN;
+use crate::text::decoded;
 
 /// The size limit of a scenario file. Real ones are a page or two long.
 pub const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -42,12 +43,8 @@ pub enum LoadError {
     #[error("{path}: this file is larger than {} KiB, the limit for a scenario", FILE_BYTES_MAX / 1024)]
     TooBig { path: String },
     /// The file is not UTF-8.
-    #[error("{path}: this is not UTF-8 text (byte {at})")]
-    NotText {
-        path: String,
-        /// The offset of the first invalid byte.
-        at: usize,
-    },
+    #[error("{path}:{line}: this is not UTF-8 text\nsave the file as UTF-8")]
+    NotText { path: String, line: usize },
     /// The file cannot be read.
     #[error("{path}: {error}")]
     Unreadable { path: String, error: io::Error },
@@ -82,10 +79,12 @@ pub fn read_text(path: &str, stream: impl Read) -> Result<String, LoadError> {
     let unreadable = |error| LoadError::Unreadable { path: path.to_owned(), error };
     let mut bytes = Vec::new();
     // A pipe has no known size, so read one extra byte to detect oversized input.
-    stream.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)?;
+    decoded(stream).take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)?;
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(LoadError::TooBig { path: path.to_owned() });
     }
-    String::from_utf8(bytes)
-        .map_err(|error| LoadError::NotText { path: path.to_owned(), at: error.utf8_error().valid_up_to() })
+    String::from_utf8(bytes).map_err(|error| {
+        let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+        LoadError::NotText { path: path.to_owned(), line: valid.split(|byte| *byte == b'\n').count() }
+    })
 }

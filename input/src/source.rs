@@ -1,25 +1,23 @@
 //! The bytes of a history: decompression, decoding and size limits.
 //!
-//! The caller supplies a [`Source`]. Each pass of the reader opens it again and gets UTF-8, whether the file
-//! is gzipped, in UTF-16, or neither. The encoding is detected from the first bytes.
+//! The caller supplies a [`Source`]. Each pass of the reader opens it again, and gets it unpacked and decoded.
 
 use std::fmt;
 use std::io::{self, BufRead, BufReader, Cursor, Read, Take};
 
-use encoding_rs::{UTF_16BE, UTF_16LE};
-use encoding_rs_io::DecodeReaderBytesBuilder;
 use fencepost_linear::formats::{MAX_RECORD_BYTES, Problem};
 use flate2::bufread::MultiGzDecoder;
 
+use crate::text::decoded;
+
 /// The size of the read buffer, and of the start of a file from which its format is detected.
 const BUFFER_BYTES: usize = 1 << 16;
-/// Number of bytes that show the encoding: two characters of UTF-16.
-const SIGNATURE_BYTES: usize = 4;
+/// The first bytes of a gzip file.
+const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 /// Any gzip file may expand to this many bytes.
 const FREE_EXPANSION_BYTES: u64 = 8 << 20;
 /// Beyond that, it may expand by this factor. The limit keeps a small file from expanding to a huge one.
 const MAX_EXPANSION: u64 = 200;
-pub const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 type Bytes<'a> = Box<dyn Read + 'a>;
 /// The decoded text of a source.
@@ -75,38 +73,22 @@ impl<'a> Source<'a> {
         Ok(BufReader::with_capacity(BUFFER_BYTES, input))
     }
 
-    /// Returns the start of the text, and the encodings that were removed.
-    pub fn head(&self) -> io::Result<(Vec<u8>, Vec<&'static str>)> {
-        let (input, encodings) = self.decode()?;
+    /// Returns the start of the text, and whether the file is gzipped.
+    pub fn head(&self) -> io::Result<(Vec<u8>, bool)> {
+        let (input, is_gzipped) = self.decode()?;
         let (head, _) = peek(input, BUFFER_BYTES)?;
-        Ok((head, encodings))
+        Ok((head, is_gzipped))
     }
 
-    /// Opens the source as UTF-8 without a byte order mark, and returns it with the encodings that were
-    /// removed.
-    fn decode(&self) -> io::Result<(Bytes<'a>, Vec<&'static str>)> {
-        let (mut start, mut input) = peek((self.open)()?, SIGNATURE_BYTES)?;
-        let mut encodings = Vec::new();
-        // The magic number of gzip.
-        if start.starts_with(&[0x1f, 0x8b]) {
-            encodings.push("gzip");
+    /// Opens the decoded text, and returns whether the file is gzipped.
+    fn decode(&self) -> io::Result<(Bytes<'a>, bool)> {
+        let (start, mut input) = peek((self.open)()?, GZIP_MAGIC.len())?;
+        let is_gzipped = start == GZIP_MAGIC;
+        if is_gzipped {
             let decoder = MultiGzDecoder::new(BufReader::new(input).take(u64::MAX));
-            (start, input) = peek(Box::new(Gzip { decoder, expanded: 0 }), SIGNATURE_BYTES)?;
+            input = Box::new(Gzip { decoder, expanded: 0 });
         }
-        // UTF-16 starts with its byte order mark, or else shows itself by the zero in every other byte of
-        // ASCII text.
-        let encoding = match start[..] {
-            [0xff, 0xfe, ..] | [1..=0xff, 0, 1..=0xff, 0] => UTF_16LE,
-            [0xfe, 0xff, ..] | [0, 1..=0xff, 0, 1..=0xff] => UTF_16BE,
-            _ => {
-                if start.starts_with(BYTE_ORDER_MARK) {
-                    input.read_exact(&mut [0; BYTE_ORDER_MARK.len()])?;
-                }
-                return Ok((input, encodings));
-            }
-        };
-        encodings.push("UTF-16");
-        Ok((Box::new(DecodeReaderBytesBuilder::new().encoding(Some(encoding)).build(input)), encodings))
+        Ok((Box::new(decoded(input)), is_gzipped))
     }
 }
 

@@ -70,9 +70,6 @@ pub enum Format {
     Log,
 }
 
-/// Some editors write this at the start of a UTF-8 file.
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
-
 /// An iterator over the events of a history file. It ends after the first error.
 #[derive(Debug)]
 pub struct Reader<R> {
@@ -91,9 +88,6 @@ impl<R: BufRead> Reader<R> {
     /// # Errors
     /// Returns any I/O error from `input`.
     pub fn new(mut input: R) -> io::Result<Self> {
-        if input.fill_buf()?.starts_with(BYTE_ORDER_MARK) {
-            input.consume(BYTE_ORDER_MARK.len());
-        }
         let start = input.fill_buf()?;
         let first = start.iter().position(|byte| !byte.is_ascii_whitespace()).unwrap_or(0);
         let format = match &start[first..] {

@@ -212,18 +212,18 @@ pub(crate) fn scan(
     };
     let (mut formats, mut overview) = (Vec::new(), text::Overview::default());
     for source in sources {
-        let (format, encodings) = Format::detect(source, options).map_err(|error| in_file(source, error))?;
+        let (format, is_gzipped) = Format::detect(source, options).map_err(|error| in_file(source, error))?;
         // A line may name a lock before its first grant, or in a file that has none.
         if let Format::Text(text) = &format {
             text.survey(source, options, &mut overview);
         }
-        formats.push((format, encodings));
+        formats.push((format, is_gzipped));
     }
     let overview = Arc::new(overview);
     // The name and the format of the first file that has operations.
     let mut first = None;
     let mut empty_files = Vec::new();
-    for (source, (mut format, encodings)) in sources.iter().zip(formats) {
+    for (source, (mut format, is_gzipped)) in sources.iter().zip(formats) {
         if let Format::Text(text) = &mut format {
             text.overview = overview.clone();
         }
@@ -231,7 +231,7 @@ pub(crate) fn scan(
         context.labels.files.extend(is_merged.then(|| source.name().to_owned()));
         let with_file_name = |error| in_file(source, error);
         context.library = format.library();
-        if scan_file(source, &format, &encodings, options, context, sink).map_err(with_file_name)?.is_break()
+        if scan_file(source, &format, is_gzipped, options, context, sink).map_err(with_file_name)?.is_break()
         {
             return STOP;
         }
@@ -326,13 +326,13 @@ pub(crate) fn scan(
 fn scan_file(
     source: &Source<'_>,
     format: &Format,
-    encodings: &[&str],
+    is_gzipped: bool,
     options: &Options,
     context: &mut Context,
     sink: &mut Consumer<'_>,
 ) -> Flow {
     let name = source.converted_from.map_or_else(|| format.to_string(), str::to_owned);
-    context.assumptions.add("format", [&[&*name], encodings].concat().join(", "));
+    context.assumptions.add("format", format!("{name}{}", if is_gzipped { ", gzip" } else { "" }));
     let mut survey = Survey::default();
     // The format and the consumer below both account for records, and each needs its own borrow.
     let (mut remarks, mut fates) = (Assumptions::default(), Assumptions::default());

@@ -135,8 +135,7 @@ impl Settings {
     /// Adds every line of a `.env` file that any loader would accept. A strict parser would drop the
     /// addresses that a lenient one uses.
     pub(super) fn add_file(&mut self, path: &str, bytes: &[u8]) {
-        // Without zero bytes, byte order marks and invalid bytes, a UTF-16 file reads as its ASCII text.
-        let text = String::from_utf8_lossy(bytes).replace(['\0', '\u{feff}', '\u{fffd}'], "");
+        let text = fencepost_input::text::lossy(bytes);
         let first_added = self.all.len();
         let mut rest = text.as_str();
         while !rest.is_empty() {

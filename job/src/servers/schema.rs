@@ -52,14 +52,10 @@ pub(crate) fn raw_bytes(text: &str) -> Vec<u8> {
 /// Reads a file, which may be in gzip or UTF-16, and returns one character for each byte of its SQL.
 fn decode(path: &Path) -> Result<String> {
     let name = path.display();
-    let mut bytes = fs::read(path).context(format!("read {name}"))?;
-    // The decoder of gzip and UTF-16 limits the length of a line, and a dump can have very long ones. A file
-    // that begins with two ASCII characters is neither, and so bypasses it.
-    if !bytes.iter().take(2).all(|byte| matches!(byte, 1..0x80)) {
-        let stored = std::mem::take(&mut bytes);
-        let decoded = Source::bytes("", &stored[..]).text().and_then(|mut text| text.read_to_end(&mut bytes));
-        decoded.context(format!("read {name}"))?;
-    }
+    let mut bytes = Vec::new();
+    let decoded =
+        Source::new("", || fs::File::open(path)).open().and_then(|mut text| text.read_to_end(&mut bytes));
+    decoded.context(format!("read {name}"))?;
     // These begin `pg_dump`'s custom and tar formats.
     if bytes.starts_with(b"PGDMP") || bytes.starts_with(b"toc.dat\0") {
         return Err(Error::Unsupported(format!(

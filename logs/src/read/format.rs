@@ -35,11 +35,11 @@ pub(super) enum Format {
 }
 
 impl Format {
-    /// Detects the format, and returns it with the encodings that were removed. File names play no part.
-    pub(super) fn detect(source: &Source<'_>, options: &Options) -> Result<(Format, Vec<&'static str>)> {
-        let (head, encodings) = source.head()?;
+    /// Detects the format, and returns it with whether the file is gzipped. File names play no part.
+    pub(super) fn detect(source: &Source<'_>, options: &Options) -> Result<(Format, bool)> {
+        let (head, is_gzipped) = source.head()?;
         let Some(structured) = Format::of_head(&head, options)? else {
-            return Ok((Format::Text(Text::detect(source, options)?), encodings));
+            return Ok((Format::Text(Text::detect(source, options)?), is_gzipped));
         };
         // JSON or CSV may only wrap lines of text, as in `{"msg":"Obtained lock x"}`.
         let may_be_text = match structured {
@@ -47,7 +47,7 @@ impl Format {
             _ => Text::may_apply(&head, options),
         };
         let text = may_be_text.then(|| Text::detect(source, options)).transpose()?;
-        Ok((text.filter(Text::is_certain).map_or(structured, Format::Text), encodings))
+        Ok((text.filter(Text::is_certain).map_or(structured, Format::Text), is_gzipped))
     }
 
     /// Returns the format that the start of the text shows, or `None` for any other text.
@@ -75,7 +75,8 @@ impl Format {
             // Text has no NUL bytes, and most binary formats have one near their start.
             _ if head.iter().take(64).any(|byte| *byte == 0) => {
                 return Err(Error::new(
-                    "this is a binary file; save a workbook as CSV, and unpack any archive but gzip",
+                    "this is a binary file, or UTF-16 without a byte order mark; save text as UTF-8 and a workbook as CSV, \
+                     and unpack any archive but gzip",
                 ));
             }
             _ => match Table::detect(head, options) {

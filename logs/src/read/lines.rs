@@ -5,7 +5,7 @@
 
 use std::io::{BufRead, Read};
 
-use fencepost_input::source::{BYTE_ORDER_MARK, Input};
+use fencepost_input::source::Input;
 use fencepost_linear::formats::{MAX_RECORD_BYTES, Problem};
 
 use super::{CONTINUE, Flow, STOP};
@@ -28,7 +28,7 @@ impl<'t> Iterator for Block<'t, '_> {
             let (text, rest) = self.rest.split_at(end);
             (self.rest, *self.line) = (rest, *self.line + 1);
             // Each of several concatenated files may start with a byte order mark.
-            let text = text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text).trim_ascii_end();
+            let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text).trim_ascii_end();
             if !text.is_empty() {
                 return Some((*self.line, text));
             }

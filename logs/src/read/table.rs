@@ -14,7 +14,6 @@ use std::cmp::Reverse;
 use std::io::{self, Read};
 
 use csv::{ByteRecord, Reader, ReaderBuilder};
-use encoding_rs::WINDOWS_1252;
 use fencepost_input::source::Input;
 use fencepost_linear::formats::{self, MAX_RECORD_BYTES, Problem};
 
@@ -59,7 +58,7 @@ impl Table {
                 let known = rows
                     .row
                     .iter()
-                    .map(decode)
+                    .filter_map(|cell| Some(str::from_utf8(cell).ok()?.trim_matches(is_padding)))
                     .filter(|cell| !cell.contains(['"', '{', ':']) && is_known(cell, options));
                 candidates.push((known.count(), Table { delimiter, name, titles }));
             }
@@ -81,15 +80,16 @@ impl Table {
         sink: &mut Sink<'_>,
     ) -> Flow {
         let mut rows = Rows::new(Box::new(input), self.delimiter);
-        for _ in 0..=self.titles {
+        for _ in 0..self.titles {
             rows.advance()?;
         }
+        let header_line = rows.advance()?.unwrap_or(1);
         remarks.records.ignore("above the header", self.titles as u64);
-        let header: Vec<String> = rows.row.iter().map(|cell| decode(cell).into_owned()).collect();
+        let header = Vec::from_iter(cells_of(&rows.row, header_line)?.into_iter().map(Cow::into_owned));
         // A spreadsheet may pad every row with empty cells.
         let width = header.iter().rposition(|name| !name.is_empty()).map_or(0, |last| last + 1);
         while let Some(line) = rows.advance()? {
-            let mut cells: Vec<Cow<'_, str>> = rows.row.iter().map(decode).collect();
+            let mut cells = cells_of(&rows.row, line)?;
             // Concatenated files repeat the header.
             if cells == header || cells.iter().all(|cell| cell.is_empty()) {
                 remarks.records.ignore("repeating the header", u64::from(cells == header));
@@ -103,10 +103,6 @@ impl Table {
                         cells.len()
                     ),
                 ));
-            }
-            // `decode` copies a cell only if it converts it.
-            if cells.iter().any(|cell| matches!(cell, Cow::Owned(_))) {
-                remarks.add("format", "text that is not UTF-8 is Windows-1252");
             }
             if options.decimal_mark == Some(DecimalMark::Comma) {
                 cells.iter_mut().for_each(with_decimal_point);
@@ -183,16 +179,19 @@ impl Read for LineFeeds<'_> {
     }
 }
 
-/// Decodes and trims a cell. One that is not UTF-8 is taken for Windows-1252, in which Excel saves CSV on
-/// western systems.
-fn decode(cell: &[u8]) -> Cow<'_, str> {
-    match str::from_utf8(cell) {
-        Ok(text) => text.trim_start_matches('\u{feff}').trim().into(),
-        Err(_) => {
-            let (text, _) = WINDOWS_1252.decode_without_bom_handling(cell);
-            text.trim().to_owned().into()
-        }
-    }
+/// Returns the trimmed cells of a row. Replacing invalid bytes could make two names equal, so they are refused.
+fn cells_of(row: &ByteRecord, line: u64) -> Result<Vec<Cow<'_, str>>> {
+    let not_text = |_| {
+        Error::at(line, "this is not UTF-8 text; save the file as UTF-8, which Excel calls \"CSV UTF-8\"")
+    };
+    row.iter()
+        .map(|cell| Ok(str::from_utf8(cell).map_err(not_text)?.trim_matches(is_padding).into()))
+        .collect()
+}
+
+/// Concatenated files have a byte order mark before each header.
+fn is_padding(character: char) -> bool {
+    character.is_whitespace() || character == '\u{feff}'
 }
 
 /// Interprets a cell. A list or a map may be written as JSON or as EDN.

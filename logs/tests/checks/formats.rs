@@ -28,13 +28,35 @@ fn spreadsheet_dialects_give_the_same_result() {
         epoch,
     ];
     let encoded = [
-        HOLDS.chars().map(|character| character as u8).collect(),
-        HOLDS.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        format!("\u{feff}{HOLDS}").encode_utf16().flat_map(u16::to_le_bytes).collect(),
         format!("\u{feff}{HOLDS}").encode_utf16().flat_map(u16::to_be_bytes).collect(),
     ];
     for bytes in texts.map(String::into_bytes).into_iter().chain(encoded) {
         let found = try_check(&bytes, |_| {}).map(|report| overlaps(&report).concat());
         assert_eq!(found.as_deref(), Ok("é b 3500"), "{}", String::from_utf8_lossy(&bytes));
+    }
+}
+
+#[test]
+fn an_encoding_without_a_mark_is_named_and_not_guessed() {
+    let windows_1252 = Vec::from_iter(HOLDS.chars().map(|character| character as u8));
+    let unmarked = Vec::from_iter(HOLDS.encode_utf16().flat_map(u16::to_le_bytes));
+    for (bytes, cause) in
+        [(windows_1252, "line 2: this is not UTF-8"), (unmarked, "UTF-16 without a byte order mark")]
+    {
+        let error = try_check(&bytes, |_| {}).map(|report| overlaps(&report)).unwrap_err();
+        assert!(error.contains(cause), "{error}");
+    }
+}
+
+#[test]
+fn a_byte_order_mark_does_not_hide_the_format_of_a_history() {
+    for (line, format) in [
+        ("{:process 1 :type :invoke :f :read}\n{:process 1 :type :ok :f :read :value nil}", "EDN"),
+        ("{\"process\":1,\"type\":\"invoke\",\"f\":\"read\"}", "JSON"),
+    ] {
+        let status = |text: &str| try_check(text.as_bytes(), |_| {}).unwrap().status();
+        assert_eq!(status(&format!("\u{feff}{line}")), status(line), "{format}");
     }
 }
 

@@ -43,7 +43,8 @@ fn totals_match_an_independent_count() {
         ("go.log", (16, 1_172_000, Some(474))),
     ] {
         let text = log(name);
-        let windows = Vec::from_iter(text.replace('\n', "\r\n").encode_utf16().flat_map(u16::to_le_bytes));
+        let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+        let windows = Vec::from_iter(windows.encode_utf16().flat_map(u16::to_le_bytes));
         let journal =
             String::from_iter(text.lines().map(|line| format!("Mar 04 09:00:01 host app[7]: {line}\n")));
         let docker = String::from_iter(

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use fencepost_sim::Message;
+use fencepost_sim::{Message, NodeId};
 
 use crate::base::rpc::NoReply;
+use crate::resources::ledger;
 
 /// A key or a value.
 pub type Text = Arc<str>;
@@ -37,6 +38,13 @@ pub enum Command {
         key: Text,
         /// The value.
         value: Text,
+    },
+    /// The script that applies a request to a ledger in this Redis.
+    Ledger {
+        /// The ledger's key.
+        key: Text,
+        /// The request.
+        request: Box<ledger::Request>,
     },
     /// `GETSET key value`: overwrites the key, clears its TTL and returns the old value.
     GetSet {
@@ -141,6 +149,7 @@ impl Command {
             | Command::Set { key, .. }
             | Command::SetNx { key, .. }
             | Command::GetSet { key, .. }
+            | Command::Ledger { key, .. }
             | Command::Pexpire { key, .. }
             | Command::Pttl { key }
             | Command::Get { key }
@@ -238,6 +247,8 @@ pub enum Reply {
     Integers([i64; 2]),
     /// A bulk string.
     Bulk(Text),
+    /// The result of [`Command::Ledger`].
+    Ledger(Box<ledger::Response>),
     /// The command was rejected.
     Error(RedisError),
 }
@@ -271,6 +282,14 @@ pub enum RedisError {
     /// The server was demoted while the client was blocked in `WAIT` or `WAITAOF`. Whether the write was
     /// replicated is unknown.
     Unblocked,
+    /// This node of a cluster owns the slot.
+    Moved(NodeId),
+    /// This node of a cluster may have the key, and serves one command after `ASKING`.
+    Ask(NodeId),
+    /// A migration has separated the command's keys.
+    TryAgain,
+    /// The cluster serves no slot.
+    ClusterDown,
 }
 
 impl RedisError {
@@ -286,6 +305,10 @@ impl RedisError {
             RedisError::Misconf => {
                 "MISCONF Errors writing to the disk: commands that modify the data set are disabled"
             }
+            RedisError::Moved(_) => "MOVED",
+            RedisError::Ask(_) => "ASK",
+            RedisError::TryAgain => "TRYAGAIN Multiple keys request during rehashing of slot",
+            RedisError::ClusterDown => "CLUSTERDOWN The cluster is down",
             RedisError::NoReplicas => "NOREPLICAS Not enough good replicas to write.",
             RedisError::NoAppendonly => {
                 "ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."

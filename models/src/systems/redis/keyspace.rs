@@ -100,6 +100,7 @@ impl Keyspace {
                 }
                 Reply::Integer(is_free.into())
             }
+            Command::Ledger { .. } => unreachable!("the ledger runs its own script"),
             Command::GetSet { key, value } => {
                 let before = self.get(now_ms, key, changes);
                 self.store(key, value.clone(), None, changes);

@@ -75,12 +75,8 @@ impl LedgerStore {
         keys: &mut Keyspace,
         changes: &mut Vec<Change>,
     ) -> Option<Reply> {
-        let Command::GetSet { key, value } = &traced.request else { return None };
-        if **key != *LEDGER_KEY {
-            return None;
-        }
-        let request =
-            traced.header().with_request(serde_json::from_str(value).expect("the client sends a request"));
+        let Command::Ledger { key, request } = &traced.request else { return None };
+        let request = traced.header().with_request((**request).clone());
         self.move_to(revision_in(keys));
         let (mut ledger, mut revisions) = (self.ledger.borrow_mut(), self.revisions.borrow_mut());
         let (event, response, change) = ledger.prepare(&[], &request);
@@ -91,7 +87,7 @@ impl LedgerStore {
             let parent = self.head.replace(Some(revisions.len()));
             revisions.push(Revision { parent, change });
         }
-        Some(Reply::Bulk(serde_json::to_string(&response).expect("a response is serializable").into()))
+        Some(Reply::Ledger(response.into()))
     }
 
     pub(super) fn on_promoted(&self, server: NodeId, keys: Weak<RefCell<Keyspace>>) {

@@ -136,6 +136,7 @@ fn would_store(command: &Command, keys: &Keyspace, now_ms: i64) -> bool {
         | Command::Set { .. }
         | Command::SetNx { .. }
         | Command::GetSet { .. }
+        | Command::Ledger { .. }
         | Command::Incr { .. } => true,
         Command::Eval(script) | Command::EvalSha(script) => match script {
             Script::Acquire { .. } => true,

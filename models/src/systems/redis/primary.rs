@@ -19,7 +19,7 @@ use std::time::Duration;
 use fencepost_sim::{Node, NodeId};
 
 use super::SERVICE;
-use super::cluster::routing::{CLUSTERDOWN, Rejection, SLOTS, TRYAGAIN};
+use super::cluster::routing::SLOTS;
 use super::command::{Command, RedisError, Reply, Script};
 use super::sentinel::{Request, Response, SENTINEL};
 use super::server::ASKING;
@@ -129,7 +129,9 @@ impl Primary {
             importer: Rpc::new(node, first, ASKING, timeout),
             was_asked: Cell::new(false),
             driver: Driver::new(node, config, traffic, |error| {
-                [RedisError::Loading.message(), CLUSTERDOWN, TRYAGAIN].contains(&error)
+                [RedisError::Loading, RedisError::ClusterDown, RedisError::TryAgain]
+                    .map(RedisError::message)
+                    .contains(&error)
             }),
         }
     }
@@ -215,9 +217,8 @@ impl Primary {
             _ => self.server.call(header.with_request(command)).await?,
         };
         let Reply::Error(error) = replied.reply else { return Ok(replied) };
-        if error == RedisError::ReadOnly
-            && !matches!(self.locator, PrimaryLocator::Endpoint { closes: false, .. })
-        {
+        let keeps_replica = matches!(self.locator, PrimaryLocator::Endpoint { closes: false, .. });
+        if error == RedisError::ClusterDown || error == RedisError::ReadOnly && !keeps_replica {
             self.server.disconnect();
         }
         Err(error.into())
@@ -247,16 +248,11 @@ impl Primary {
             self.was_asked.set(is_asked);
             let node = if is_asked { &self.importer } else { &self.server };
             let replied = node.call(header.with_request(command.clone())).await?;
-            let Some(rejection) = Rejection::of(&replied.reply) else { return Ok(replied) };
-            is_asked = matches!(rejection, Rejection::Ask(_));
-            match rejection {
-                Rejection::Moved(owner) => self.server.set_server(owner),
-                Rejection::Ask(importer) => self.importer.set_server(importer),
-                Rejection::TryAgain => return Err(NoReply::Error(TRYAGAIN)),
-                Rejection::Down => {
-                    self.server.disconnect();
-                    return Err(NoReply::Error(CLUSTERDOWN));
-                }
+            is_asked = matches!(replied.reply, Reply::Error(RedisError::Ask(_)));
+            match replied.reply {
+                Reply::Error(RedisError::Moved(owner)) => self.server.set_server(owner),
+                Reply::Error(RedisError::Ask(importer)) => self.importer.set_server(importer),
+                _ => return Ok(replied),
             }
         }
         Err(NoReply::Error("too many cluster redirections"))

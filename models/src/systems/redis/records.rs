@@ -240,6 +240,7 @@ fn px(command: &Command) -> Option<i64> {
         },
         Command::SetNx { .. }
         | Command::GetSet { .. }
+        | Command::Ledger { .. }
         | Command::Pttl { .. }
         | Command::Get { .. }
         | Command::Del { .. }

@@ -48,7 +48,7 @@ type Requests = Inbox<Traced<Command>, Reply>;
 /// A client's message, and whether `ASKING` preceded it.
 type Request = ((Peer<Reply>, Incoming<Traced<Command>>), bool);
 
-/// The service name for commands that follow `ASKING`, which the released [`Command`] cannot gain as a variant.
+/// The service name for commands that follow `ASKING`. A server reads them after its other requests.
 pub(super) const ASKING: &str = "redis-asking";
 
 /// A deployment's check of each command that has a key.

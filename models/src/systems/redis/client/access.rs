@@ -24,12 +24,11 @@ impl PrimaryLocator {
 impl ResourceAccess for LedgerConnection {
     async fn call(&self, _: &ResourceConnection, request: Traced<Request>) -> Result<Response, NoReply> {
         let LedgerConnection(primary) = self;
-        let value = serde_json::to_string(&request.request).expect("a request is serializable").into();
-        // The released `Script` cannot gain a variant. This command is routed and rejected as the script would be.
-        let script = Command::GetSet { key: LEDGER_KEY.into(), value };
+        let header = request.header();
+        let script = Command::Ledger { key: LEDGER_KEY.into(), request: request.request.into() };
         primary.replace_ended();
-        match primary.execute_once(&request.header(), script).await?.reply {
-            Reply::Bulk(text) => Ok(serde_json::from_str(&text).expect("the script returns a response")),
+        match primary.execute_once(&header, script).await?.reply {
+            Reply::Ledger(response) => Ok(*response),
             other => unreachable!("unexpected response to a ledger request: {other:?}"),
         }
     }

@@ -62,7 +62,7 @@ const VARIANTS: &[(&str, &str)] = &[
 ];
 
 /// The fence of each hunt for defects. Some defects of tokens show only as a loss behind a fence.
-const FENCES: [&str; 2] = ["off", "read-write"];
+const FENCES: [&str; 2] = ["off", "token"];
 
 /// All hunts get each budget in turn, and then their default one, until one finds the defect.
 const TRIALS: [u64; 4] = [32, 128, 512, u64::MAX];

@@ -13,7 +13,7 @@ use fencepost_scenarios::definition::selection::{RowFilter, Selection};
 use fencepost_scenarios::execution::runner::{Options, run_scenario};
 use fencepost_scenarios::experiment;
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::screen::summary::{Judgement, View, overview};
+use fencepost_scenarios::screen::summary::{Detail, Judgement, View, summary};
 use fencepost_scenarios::verdict::{Basis, Claim, judge};
 
 /// Asserts that a lock and a fence keep the ledger correct in every run of a scenario.
@@ -96,8 +96,8 @@ fn check(lock: LockInfo, scenario: &str, fence: &str) -> anyhow::Result<String> 
     };
     let results = run_scenario(&scenario, &Selection::of(&scenario, &wanted)?, &Options::default(), &|| {})?;
     let view = View { width: 80, colour: false, took: None, program: &Program::cargo_run() };
-    let summary =
-        overview(&scenario, &results, Judgement { judged: false, required: &[], failures: &[] }, view);
+    let judgement = Judgement { judged: false, required: &[], failures: &[] };
+    let summary = summary(&scenario, &results, judgement, view, Detail::All);
     let worst = results.rows.iter().map(|row| Basis::of(row).claim()).min();
     if worst == Some(Claim::Fails) {
         let total = |count| results.rows.iter().map(|row| row.tally(count).total).sum::<u64>();

@@ -2,7 +2,6 @@
 
 mod audit;
 mod check;
-mod example;
 mod hunt;
 mod input;
 mod interrupt;

@@ -80,7 +80,7 @@ impl Subject {
     /// Returns the simulated lock whose faults and parameters apply: the library's own model if that has these
     /// servers, or else a general one.
     pub(crate) fn model(&self) -> &'static LockInfo {
-        let general = catalogue::lock(match self.server {
+        let name = match self.server {
             None | Some(Kind::Redis | Kind::Valkey) => "redis",
             Some(Kind::Sentinel) => "redis-sentinel",
             Some(Kind::RedisCluster | Kind::RedisShards) => "redis-cluster",
@@ -90,8 +90,9 @@ impl Subject {
             Some(Kind::ZooKeeper) => "zookeeper",
             Some(Kind::Postgres) => "postgres-advisory-unchecked",
             Some(Kind::PostgresStandby) => "postgres-patroni-advisory",
-        });
-        let general = general.expect("the lock is built in");
+        };
+        // A custom lock may hide the name.
+        let general = catalogue::LOCKS.iter().find(|lock| lock.name == name).expect("the lock is built in");
         let own = catalogue::library(self.name()).map(|library| &library.lock);
         // The library's model, moved to the deployment that is started, as in `redisson@cluster`.
         let placed = own

@@ -7,8 +7,6 @@ mod defaults;
 mod deployment;
 pub mod facts;
 pub mod library;
-mod profiles;
-mod released;
 pub mod roles;
 mod takeover;
 pub mod targets;
@@ -19,48 +17,44 @@ use fencepost_checker::history::{FenceMode, RestartPolicy, RetryPolicy};
 use fencepost_sim::system_fault::SystemKind;
 
 use crate::client::lock::{self, Family};
-use crate::client::profile::Profile;
 use crate::harness::system_fault::SystemFault;
-use crate::resources::fence::label;
 use crate::systems::{chubby, consul, dynamodb, etcd, kubernetes, mysql, none, postgres, redis, zookeeper};
 use crate::workload;
 
 pub use crate::resources::fence::FENCES;
 pub use crate::workload::WORKLOADS;
-pub use custom::{Catalogue, CatalogueError};
+pub use custom::{Catalogue, CatalogueError, installed_locks};
 pub use deployment::{deployments, place, standard_lock};
 pub use library::{Library, base_lock, libraries, library, placed_libraries};
-pub use takeover::{is_addressable, is_built_in, is_recent, is_taken_over};
+pub use takeover::{is_addressable, is_built_in, is_taken_over};
 
-/// The locks of a built-in family, and the function that declares the profile of each.
-type Entry = (&'static [lock::LockInfo], fn(&lock::LockInfo) -> Profile);
-
-const BUILT_IN: &[Entry] = &[
-    (redis::LOCKS, redis::profile::single),
-    (redis::SENTINEL_LOCKS, redis::profile::sentinel),
-    (redis::cluster::LOCKS, redis::cluster::profile),
-    (redis::managed::LOCKS, redis::managed::profile),
-    (redis::redlock::LOCKS, redis::profile::redlock),
-    (etcd::LOCKS, etcd::profile),
-    (etcd::jepsen::LOCKS, etcd::jepsen::profile),
-    (zookeeper::LOCKS, zookeeper::profile),
-    (consul::LOCKS, consul::profile),
-    (chubby::LOCKS, chubby::profile),
-    (kubernetes::LOCKS, kubernetes::profile),
-    (postgres::LOCKS, postgres::profile),
-    (mysql::LOCKS, mysql::profile),
-    (dynamodb::LOCKS, dynamodb::profile),
-    (none::LOCKS, none::profile),
+const BUILT_IN: &[&[lock::LockInfo]] = &[
+    redis::LOCKS,
+    redis::SENTINEL_LOCKS,
+    redis::cluster::LOCKS,
+    redis::managed::LOCKS,
+    redis::redlock::LOCKS,
+    etcd::LOCKS,
+    etcd::jepsen::LOCKS,
+    zookeeper::LOCKS,
+    consul::LOCKS,
+    chubby::LOCKS,
+    kubernetes::LOCKS,
+    postgres::LOCKS,
+    mysql::LOCKS,
+    dynamodb::LOCKS,
+    none::LOCKS,
 ];
 
 /// The built-in locks, grouped by family, in display order. [`locks`] also returns the installed ones.
-pub static LOCKS: LazyLock<Vec<lock::LockInfo>> =
-    LazyLock::new(|| built_in().map(|(lock, _)| *lock).collect());
-
-/// Returns the [`LOCKS`] with their profiles.
-fn built_in() -> impl Iterator<Item = (&'static lock::LockInfo, Profile)> {
-    BUILT_IN.iter().flat_map(|(locks, profile_of)| locks.iter().map(|lock| (lock, profile_of(lock))))
-}
+pub static LOCKS: LazyLock<Vec<lock::LockInfo>> = LazyLock::new(|| {
+    let entry = |lock: &lock::LockInfo| {
+        // A lock that models one library, under its name, has that library's profile.
+        let library = libraries().iter().find(|library| library.lock == *lock);
+        library.map_or_else(|| lock.with_profile(lock.profile()), |library| library.lock)
+    };
+    BUILT_IN.concat().iter().map(entry).collect()
+});
 
 /// Returns the built-in locks, followed by the installed ones in order of installation.
 pub fn locks() -> Vec<&'static lock::LockInfo> {
@@ -70,11 +64,6 @@ pub fn locks() -> Vec<&'static lock::LockInfo> {
 /// Returns the [`LOCKS`], except those that an installed lock has hidden by using one of their names.
 pub fn built_in_locks() -> impl Iterator<Item = &'static lock::LockInfo> {
     LOCKS.iter().filter(|lock| !takeover::is_hidden(lock))
-}
-
-/// Returns the locks that programs have installed, in that order.
-pub fn installed_locks() -> impl Iterator<Item = &'static lock::LockInfo> {
-    custom::installed().map(|(lock, _)| lock)
 }
 
 /// Returns the family of each of the [`locks`], once, in the same order.
@@ -113,9 +102,10 @@ pub fn workload(name: &str) -> Option<&'static workload::WorkloadInfo> {
     WORKLOADS.iter().find(|workload| workload.name == name)
 }
 
-/// Looks up a fence mode by name. `token` stands for `read-write`, and `version` for `cas`.
+/// Looks up a fence mode by its name, or by the spelling that histories and the files of version 0.1 have.
 pub fn fence(name: &str) -> Option<FenceMode> {
-    FENCES.iter().find(|fence| [fence.name, label(fence.mode)].contains(&name)).map(|fence| fence.mode)
+    let stored = || serde_json::from_value(name.into()).ok();
+    FENCES.iter().find(|fence| fence.name == name).map(|fence| fence.mode).or_else(stored)
 }
 
 /// The policies for retrying an indeterminate write or charge, by name.

@@ -33,7 +33,8 @@ use std::sync::OnceLock;
 
 use fencepost_input::quantity::written_duration;
 use fencepost_scenarios::definition::fault::kinds;
-use fencepost_scenarios::definition::scenario::{Row, Scenario, fence_name};
+use fencepost_scenarios::definition::fence_names::fence_name;
+use fencepost_scenarios::definition::scenario::{Row, Scenario};
 use fencepost_scenarios::definition::selection::{RowFilter, Selection, SelectionError};
 use fencepost_scenarios::file::written;
 use fencepost_sim::fault::{Fault, FaultKind};

@@ -111,7 +111,8 @@ pub fn parts(names: &[String], seeds: u64) -> Result<Vec<Part>, NoSuchLock> {
         FAMILIES.iter().flat_map(|family| family.scenarios.iter().map(move |name| (Some(family), *name)));
     let mut parts = Vec::new();
     for (family, name) in with_family.chain([(None, CONTENTION), (None, DEATH), (None, CALM)]) {
-        let mut scenario = scenario(name);
+        // Custom locks can hide all the locks of a scenario.
+        let Some(mut scenario) = builtin::find(name).map(|_| scenario(name)) else { continue };
         let is_for = |lock: &&LockInfo| {
             representative(lock, &typical, family).is_some_and(|stand_in| scenario.locks.contains(&stand_in))
         };
@@ -191,7 +192,7 @@ fn representative(
 }
 
 /// Returns `true` for the rows that the matrix needs: the ledger without a fence, with tokens (if the lock has
-/// them) and with `cas`, and idempotent invoices, where a duplicate run only wastes work.
+/// them) and with `version`, and idempotent invoices, where a duplicate run only wastes work.
 fn is_cell(Row { lock, fence, workload }: Row, has_fault: bool) -> bool {
     let is_ledger = workload == plan::unfenced(lock).workload;
     match (is_ledger, fence) {
@@ -201,7 +202,7 @@ fn is_cell(Row { lock, fence, workload }: Row, has_fault: bool) -> bool {
     }
 }
 
-/// Returns `read-write` if the client can send a token with each read, and `cas` otherwise.
+/// Returns `token` if the client can send a token with each read, and `version` otherwise.
 fn best_fence(lock: &'static LockInfo) -> FenceMode {
     let config = RunConfig::new(0, lock, &catalogue::WORKLOADS[0], FenceMode::ReadWrite);
     if applies(lock, config.fence) && config.conflict().is_none() {

@@ -26,7 +26,7 @@ use thiserror::Error;
 use crate::shard::Shard;
 
 pub use designs::{DesignEntry, DesignOutcome, Whole, take_designs};
-pub use document::{Document, SCHEMA};
+pub use document::{Document, SHARD_SCHEMAS};
 pub use merge::{MergeError, Merged, merge};
 
 /// The number of seeds per row that the determinism check repeats.

@@ -18,7 +18,7 @@
 //! name of their own, which their JSON must keep. `views` leads from such a name to the entry.
 
 pub mod checks;
-mod entries;
+pub mod entries;
 pub mod incident;
 pub mod question;
 mod reports;
@@ -225,6 +225,8 @@ impl PartialEq for Failure {
         std::ptr::eq(self, other)
     }
 }
+
+impl Eq for Failure {}
 
 impl fmt::Debug for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

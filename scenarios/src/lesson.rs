@@ -16,7 +16,7 @@ use fencepost_models::harness::run::RunOutput;
 use fencepost_reports::document::step::{Emphasis, Step};
 use fencepost_reports::scene::Scene;
 
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::definition::selection::{RowFilter, Selection};
 use crate::design::proof::{Narration, Theorem};
 use crate::execution::runner;
@@ -179,7 +179,7 @@ impl Exhaustion {
 
     /// Returns `None` unless the model breaks the fence of `before` and proves that of `after`.
     pub(crate) fn of(before: &Take, after: &Take) -> Option<Exhaustion> {
-        let flag = |take: &Take| format!("--fence {}", fence_label(take.row.fence));
+        let flag = |take: &Take| format!("--fence {}", fence_name(take.row.fence));
         let narration = Narration::of(before.facts(), before.row.lock)?;
         // The counterexample must show a gap in the fence, and the lesson's change must be another fence.
         if narration.gap.is_none() || before.row.fence == after.row.fence {

@@ -57,6 +57,7 @@
 pub mod advice;
 pub mod definition;
 pub mod design;
+pub mod example;
 pub mod execution;
 pub mod experiment;
 pub mod failure;
@@ -74,7 +75,7 @@ pub use definition::explanation::{Counterexample, Explanation};
 pub use definition::fault::Number;
 pub use definition::fault::strike::Strikes;
 pub use definition::parameters::Parameters;
-pub use definition::scenario::{FORMAT, Row, SEEDS_DEFAULT, SEEDS_MAX, Scenario, Seeds, applies, fence_name};
+pub use definition::scenario::{FORMAT, Row, SEEDS_DEFAULT, SEEDS_MAX, Scenario, Seeds, applies};
 pub use execution::row::{
     Example, LinearizabilityCounts, LinearizabilityTally, Liveness, Reading, Recovery, RowResult, SeedResult,
     Share, Tally,

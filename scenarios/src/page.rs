@@ -7,9 +7,7 @@ pub mod exhibit;
 mod failure_rates;
 mod messages;
 pub mod pair;
-mod rows;
 mod scenario;
-pub mod shrink;
 pub mod stage;
 mod steps;
 

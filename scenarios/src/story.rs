@@ -23,7 +23,6 @@ pub mod cause;
 pub mod cluster;
 mod focus;
 mod fold;
-pub mod instruction;
 mod narrator;
 mod outcome;
 pub(crate) mod outline;
@@ -49,13 +48,12 @@ use fencepost_models::workload::WorkloadInfo;
 use fencepost_reports::document::step::Step;
 use fencepost_reports::wording;
 
-use crate::advice::remedy::{Cause, Remedy};
+use crate::advice::remedy::Remedy;
 use crate::file::change::Change;
 use crate::verdict::Case;
 use crate::verdict::attribution::Attribution;
 use crate::verdict::trial::Baseline;
 
-pub use advice::{Advice, Flag};
 use cluster::Cluster;
 use focus::Focus;
 use narrator::Narrator;
@@ -74,7 +72,7 @@ pub struct Story {
     pub(crate) blame: Vec<String>,
     /// That hint, which points to the other findings.
     pub hint: Option<String>,
-    advice: Option<Advice>,
+    advice: Option<String>,
     fixes: Vec<Change>,
 }
 
@@ -124,8 +122,7 @@ pub fn describe_finding(analysis: &Analysis, finding: &Finding) -> String {
 ///
 /// Such a wait is the price of a lock, and needs no advice.
 fn is_ordinary_wait(remedy: &Remedy) -> bool {
-    matches!(remedy.cause, Cause::AwaitedExpiry | Cause::Unavailable)
-        && remedy.fixes.len() + remedy.failures == 0
+    remedy.cause.is_wait() && remedy.fixes.len() + remedy.failures == 0
 }
 
 impl Story {
@@ -198,7 +195,7 @@ impl Story {
         let advice = remedy.as_ref().map(|remedy| {
             let text = remedy::text(plot, &narrator, remedy, focus.finding);
             ending.push(advice::section(&case, remedy, &text));
-            Advice::new(&case, remedy, text)
+            text
         });
         let fixes = remedy.map(|remedy| remedy.fixes).unwrap_or_default();
         let subject = focus.finding.map(|finding| Subject {
@@ -259,7 +256,7 @@ impl Story {
     }
 
     /// Returns the suggested fix, or `None` if nothing went wrong or the cause is unknown.
-    pub fn advice(&self) -> Option<&Advice> {
-        self.advice.as_ref()
+    pub fn advice(&self) -> Option<&str> {
+        self.advice.as_deref()
     }
 }

@@ -11,7 +11,6 @@ use fencepost_input::nearest::did_you_mean;
 use fencepost_reports::listing::{Item, Listing};
 use fencepost_reports::numbers::wrapped;
 use fencepost_scenarios::Scenario;
-use fencepost_scenarios::definition::fence_names::label_of_fence;
 use fencepost_scenarios::file::builtin;
 
 use super::screen::Screen;
@@ -59,7 +58,7 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
         None => vec![index(&builtins)],
         Some(query) => match Topic::from_str(query, false) {
             Ok(topic) => topic.groups(&builtins),
-            Err(_) => matching(all(), label_of_fence(query))?,
+            Err(_) => matching(all(), query)?,
         },
     };
     // Details are shown for a name that was asked for exactly, and in the index, where they are the examples.

@@ -23,7 +23,7 @@ use fencepost_scenarios::experiment::undersized;
 use fencepost_scenarios::output::json;
 use fencepost_scenarios::output::saved::SavedRun;
 use fencepost_scenarios::page::page;
-use fencepost_scenarios::screen::summary::{Judgement, View};
+use fencepost_scenarios::screen::summary::{Judgement, View, summary};
 use fencepost_scenarios::verdict::judge;
 use fencepost_scenarios::verdict::requirement::Requirement;
 use fencepost_scenarios::{Results, Scenario};
@@ -32,7 +32,7 @@ use super::interrupt::{self, INTERRUPTED};
 use super::loading::{file, load};
 use super::output::{Flag, Outputs};
 use super::progress::Progress;
-use super::scenario::summary_form;
+use super::scenario::detail;
 use super::screen::Screen;
 use super::subject::SubjectArguments;
 use super::{program, values};
@@ -198,7 +198,7 @@ fn publish(
         outputs.write(Flag::Report, screen, || page(scenario, results, &program::shared()));
         let view = View { width: screen.width, colour: screen.colour, took: None, program };
         outputs.print(screen, |screen| {
-            summary_form(arguments.verbose, screen)(scenario, results, judgement, view)
+            summary(scenario, results, judgement, view, detail(arguments.verbose, screen))
         });
     }
     let exit = outputs.report(exit, screen);

@@ -39,7 +39,8 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
 }
 
 fn is_suite(text: &str) -> bool {
-    serde_json::from_str::<serde_json::Value>(text).is_ok_and(|document| document["schema"] == suite::SCHEMA)
+    serde_json::from_str::<serde_json::Value>(text)
+        .is_ok_and(|document| suite::SHARD_SCHEMAS.iter().any(|schema| document["schema"] == *schema))
 }
 
 fn merge_hunt(

@@ -19,8 +19,9 @@ use fencepost_reports::numbers::wrapped;
 use fencepost_reports::render::terminal;
 use fencepost_scenarios::definition::fault::strike::can_fire;
 use fencepost_scenarios::definition::fault::telling::{in_full, schedule_in_words};
-use fencepost_scenarios::definition::fence_names::label_of_fence;
+use fencepost_scenarios::definition::fence_names::current_fence_name;
 use fencepost_scenarios::definition::selection::{RowFilter, Selection};
+use fencepost_scenarios::example::search::default_run;
 use fencepost_scenarios::execution::runner::{self, RunError};
 use fencepost_scenarios::output::command_line;
 use fencepost_scenarios::output::saved::{
@@ -31,7 +32,6 @@ use fencepost_scenarios::verdict::trial::Baseline;
 use fencepost_scenarios::{Example, Row, Scenario, page};
 use fencepost_sim::fault::Fault;
 
-use super::example::default_run;
 use super::loading::{file, load};
 use super::output::{Flag, Outputs};
 use super::report::files_of;
@@ -421,7 +421,7 @@ fn ensure_finding(number: usize, analysis: &Analysis) -> anyhow::Result<()> {
 /// Returns the title of a run and its faults. Those that cannot fire in its row come last, with the reason.
 fn heading(run: &SavedRun, width: usize) -> String {
     let SavedRun { scenario, seed, lock, fence, workload, faults, .. } = run;
-    let fence = label_of_fence(fence);
+    let fence = current_fence_name(fence);
     let title = format!("{}, seed {seed}: lock {lock}, fence {fence}, workload {workload}", scenario.name);
     let mut text = fencepost_input::escape::name(&title) + "\n";
     let row = catalogue::lock(lock).zip(catalogue::workload(workload)).zip(catalogue::fence(fence));

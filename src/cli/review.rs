@@ -19,7 +19,6 @@ use fencepost_reports::storage::Storage;
 use fencepost_review::review::report::{Sizing, Summary, advice, page, text};
 use fencepost_review::review::{self, Review, ReviewError};
 use fencepost_review::suite::{DesignOutcome, Report};
-use fencepost_scenarios::definition::fence_names::labelled;
 use fencepost_scenarios::design::Design;
 
 use super::output::{Flag, Outputs};
@@ -126,8 +125,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     // The review that an interruption has cut short.
     let mut partial = None;
     let ended = designs.iter().try_for_each(|design| {
-        let progress =
-            |tested: &Design| spinner.set_message(format!("testing {}", labelled(&tested.flags())));
+        let progress = |tested: &Design| spinner.set_message(format!("testing {}", tested.flags()));
         let started = Instant::now();
         let review = Review::until_stopped(design, advice, &options, &progress)?;
         if review.is_interrupted() {

@@ -27,7 +27,7 @@ use fencepost_scenarios::page::page;
 use fencepost_scenarios::screen::brief::Brief;
 use fencepost_scenarios::screen::published::published;
 use fencepost_scenarios::screen::settings;
-use fencepost_scenarios::screen::summary::{self, Judgement, View};
+use fencepost_scenarios::screen::summary::{self, Detail, Judgement, View};
 use fencepost_scenarios::verdict::comparison::Comparison;
 use fencepost_scenarios::verdict::judge::{self, Failure};
 use fencepost_scenarios::verdict::requirement::Requirement;
@@ -209,7 +209,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         let judgement = Judgement { judged, required: &required, failures: &failures };
         let text = match brief.as_ref().filter(|_| is_brief) {
             Some(brief) => brief.text(&results, judgement, view),
-            None => summary_form(arguments.verbose, screen)(&scenario, &results, judgement, view),
+            None => summary::summary(&scenario, &results, judgement, view, detail(arguments.verbose, screen)),
         };
         let comparison = if shows_published {
             published(&scenario, &results, &variants, screen.width)
@@ -277,14 +277,11 @@ fn run_brief(
 }
 
 /// Selects the length of the summary.
-pub(super) fn summary_form(
-    verbose: bool,
-    screen: &Screen,
-) -> fn(&Scenario, &Results, Judgement<'_>, View<'_>) -> String {
+pub(super) fn detail(verbose: bool, screen: &Screen) -> Detail {
     match (verbose, screen.is_quiet()) {
-        (true, _) => summary::summary,
-        (false, true) => summary::answer,
-        (false, false) => summary::overview,
+        (true, _) => Detail::Verbose,
+        (false, true) => Detail::Quiet,
+        (false, false) => Detail::All,
     }
 }
 

@@ -284,7 +284,7 @@ fn json_is_written_whole_beside_the_table() {
     assert_eq!(ran.code, 0);
     assert!(ran.stdout.contains("lost debits"));
     let document: serde_json::Value = serde_json::from_str(&fs::read_to_string(&file).unwrap()).unwrap();
-    assert_eq!(document["schema"], "fencepost.scenario/1");
+    assert_eq!(document["schema"], "fencepost.scenario/2");
     let acquire_ms = document["rows"][0]["acquire_ms"]["p99"].as_f64().unwrap();
     assert!((100.0..60_000.0).contains(&acquire_ms), "{acquire_ms} ms to acquire a contended lock");
     assert_eq!(fs::read_dir(&dir).unwrap().count(), 1, "no temporary file is left");

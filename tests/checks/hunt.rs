@@ -63,14 +63,14 @@ fn saved_findings_are_minimal_and_work_in_replay_and_suite() {
 
 #[test]
 fn a_clean_result_states_its_coverage() {
-    let ran = run(Path::new("."), "hunt --lock none --fence cas --seeds 100 --set lease=5s");
+    let ran = run(Path::new("."), "hunt --lock none --fence version --seeds 100 --set lease=5s");
     assert_eq!(ran.code, 0);
     insta::assert_snapshot!(ran.stdout);
 }
 
 #[test]
 fn runs_without_a_fault_or_without_work_are_inconclusive() {
-    for flags in ["--lock none --fence cas --faults slow-disk", "--lock redis --set limit=20ms"] {
+    for flags in ["--lock none --fence version --faults slow-disk", "--lock redis --set limit=20ms"] {
         let document = json(&format!("{flags} --seeds 64"), 5);
         assert_eq!(document["coverage"]["runs_judged"], 0, "{flags}");
     }
@@ -121,14 +121,14 @@ fn a_pause_exposes_a_deadline_on_the_wall_clock() {
 #[test]
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_a_fault_outlasts_a_long_timer_that_the_configuration_turns_on() {
-    let flags = "--lock redis --fence read-write --faults pause --seeds 64";
+    let flags = "--lock redis --fence token --faults pause --seeds 64";
     assert!(json(flags, 0)["settings"]["excluded"].to_string().contains("redis_turnover"));
     json(&format!("{flags} --set redis_maxmemory=allkeys-lru"), 1);
 }
 
 #[test]
 fn the_resource_fails_only_if_allowed() {
-    let flags = "--lock none --fence cas --faults kill --seeds 100 --allow backups";
+    let flags = "--lock none --fence version --faults kill --seeds 100 --allow backups";
     json(flags, 0);
     let document = json(&format!("{flags},resource-faults"), 1);
     assert!(findings(&document)[0]["cause"].as_str().unwrap().starts_with("resource"));
@@ -175,7 +175,7 @@ fn shards_threads_and_resumption_give_the_same_bytes() {
         |ran: Ran, why: &str| assert!(ran.code == 2 && ran.stderr.contains(why), "{why}: {}", ran.stderr);
     rejected(run(&dir, "merge 1.json 3.json"), "missing shard 2/3");
     rejected(run(&dir, "merge 1.json whole.json"), "divide the work differently");
-    rejected(hunt("--seeds 200 --fence cas --json whole.json --resume"), "`fence` is \"off\"");
+    rejected(hunt("--seeds 200 --fence version --json whole.json --resume"), "`fence` is \"off\"");
     rejected(hunt("--seeds 200 --shard 2/3 --json 1.json --resume"), "holds shard 1/3");
     rejected(hunt("--seeds 200 --shard 2/3 --json 1.json"), "give each shard its own file");
     rejected(hunt("--faults cut --json whole.json --resume"), "only one has \"cut\" in `faults`");
@@ -241,8 +241,8 @@ fn it_breaks_the_known_locks_given_only_lock_and_fence() {
         ("redlock", 3),
         ("consul", 1),
         ("chubby", 1),
-        ("redis-sentinel --fence read-write", 1),
-        ("postgres-patroni-lease --fence read-write", 1),
+        ("redis-sentinel --fence token", 1),
+        ("postgres-patroni-lease --fence token", 1),
         ("etcd --fence write", 1),
     ] {
         assert!(findings(&json(&format!("--seeds 1000 --lock {row}"), 1)).len() >= causes, "{row}");

@@ -101,7 +101,7 @@ fn a_library_keeps_its_lease_and_the_printed_commands_reproduce_the_claims() {
     assert_eq!((ran.code, original["lease_ns"].as_u64()), (1, Some(60_000_000_000)));
     // Unscaled, neither the pause nor the clock step would outlast this lease.
     assert!(original["faults"].as_array().unwrap().iter().all(|fault| fault["outcome"] == "fails"));
-    assert_eq!(fix["flags"], "--library spring-redis --fence cas");
+    assert_eq!(fix["flags"], "--library spring-redis --fence version");
     let rejected = [0, 1].map(|index| &json["reviews"][0]["rejected"][index]["changes"][0]);
     assert_eq!(rejected, ["--set deadline_check=before-write", "--set lease=2min"]);
     assert!(text(&ran).contains("An email or API call in a job can happen twice"));
@@ -109,7 +109,7 @@ fn a_library_keeps_its_lease_and_the_printed_commands_reproduce_the_claims() {
     let command = |name| words(ran.stdout[ran.stdout.rfind(name).unwrap()..].lines().next().unwrap());
     let replay = fencepost(&command(" replay gc-pause "));
     assert!(replay.stdout.contains("lost debit"), "{}{}", replay.stdout, replay.stderr);
-    let flags = design("spring-redis", "cas", "").hunt_flags();
+    let flags = design("spring-redis", "version", "").hunt_flags();
     let hunt = fencepost(&words(&format!("hunt {flags} --seeds 1500 --threads 1 --json -")));
     assert_eq!(serde_json::from_str::<Value>(&hunt.stdout).unwrap(), fix["hunt"]);
 }
@@ -118,29 +118,26 @@ fn a_library_keeps_its_lease_and_the_printed_commands_reproduce_the_claims() {
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_a_change_that_fixes_only_the_pause_is_rejected() {
     let review = review("redis", "off", "");
-    let tokens = review
-        .rejected
-        .iter()
-        .find(|rejected| rejected.changes[0].to_string() == "--fence read-write")
-        .unwrap();
+    let tokens =
+        review.rejected.iter().find(|rejected| rejected.changes[0].to_string() == "--fence token").unwrap();
     assert_eq!(
         (&tokens.assessment.faults[0].outcome, tokens.assessment.exit()),
         (&Outcome::Overlapped, Exit::Safety)
     );
-    assert_eq!(review.best().design.flags(), "--lock redis --fence cas");
+    assert_eq!(review.best().design.flags(), "--lock redis --fence version");
 }
 
 #[test]
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_a_setting_is_preferred_to_another_fence() {
-    let flags = review("redis", "read-write", "").best().design.flags();
-    assert_eq!(flags, "--lock redis --fence read-write --set redis_persistence=always");
+    let flags = review("redis", "token", "").best().design.flags();
+    assert_eq!(flags, "--lock redis --fence token --set redis_persistence=always");
 }
 
 #[test]
 #[ignore = "exhaustive: .ci/full runs it"]
 fn the_pause_outlasts_a_lock_delay() {
-    let original = assessed("consul", "read-write", "consul_lock_delay=60s");
+    let original = assessed("consul", "token", "consul_lock_delay=60s");
     assert_eq!((&original.faults[0].outcome, original.exit()), (&Outcome::Overlapped, Exit::AsExpected));
     // Consul waits for two leases and then the lock-delay.
     assert_eq!(original.outage.unwrap().ns / 1_000_000_000, 80);
@@ -148,7 +145,7 @@ fn the_pause_outlasts_a_lock_delay() {
 
 #[test]
 fn faults_that_never_fire_are_not_a_pass() {
-    let (ran, json) = run(&words("--lock redis --fence cas --set limit=50ms"));
+    let (ran, json) = run(&words("--lock redis --fence version --set limit=50ms"));
     assert_eq!((ran.code, &json["recommended"]), (5, &Value::Null));
     assert!(
         json["reviews"][0]["original"]["faults"]
@@ -174,12 +171,12 @@ fn a_pause_that_no_other_client_meets_is_not_a_pass() {
 #[ignore = "exhaustive: .ci/full runs it"]
 fn a_design_that_is_known_to_break_never_passes() {
     for (lock, fence, sound) in [
-        ("redlock", "off", "cas"),
-        ("consul", "off", "read-write"),
-        ("chubby", "off", "read-write"),
-        ("etcd", "write", "read-write"),
-        ("redis-sentinel", "read-write", "cas"),
-        ("postgres-patroni-lease", "read-write", "cas"),
+        ("redlock", "off", "version"),
+        ("consul", "off", "token"),
+        ("chubby", "off", "token"),
+        ("etcd", "write", "token"),
+        ("redis-sentinel", "token", "version"),
+        ("postgres-patroni-lease", "token", "version"),
     ] {
         for settings in ["", "work=100ms", "lease=60s"] {
             let review = review(lock, fence, settings);
@@ -195,14 +192,14 @@ fn a_design_that_is_known_to_break_never_passes() {
 #[test]
 #[ignore = "exhaustive: .ci/full runs it"]
 fn a_bad_token_that_only_the_hunt_finds_is_not_a_pass() {
-    let original = assessed("zookeeper-sequence", "read-write", "work=1s");
+    let original = assessed("zookeeper-sequence", "token", "work=1s");
     assert_eq!((original.hunt_broke_tokens, original.exit()), (true, Exit::Inconclusive));
 }
 
 #[test]
 #[ignore = "exhaustive: .ci/full runs it"]
 fn redoing_a_job_after_a_restart_never_passes() {
-    for (lock, fence) in [("etcd", "read-write"), ("postgres-for-update", "off")] {
+    for (lock, fence) in [("etcd", "token"), ("postgres-for-update", "off")] {
         let review = review(lock, fence, "restart=redo work=300ms");
         assert_ne!(review.original.exit(), Exit::AsExpected, "{lock}");
         assert_eq!(review.best().design.settings(), ["restart=ask", "work=300ms"], "{lock}");
@@ -213,7 +210,7 @@ fn redoing_a_job_after_a_restart_never_passes() {
 #[ignore = "exhaustive: .ci/full runs it"]
 fn a_missed_weak_spot_is_named_and_does_not_hold() {
     let failover =
-        &assessed("redis-sentinel-wait", "cas", "lease=5s work=1s sentinel_down_after=2s").faults[2];
+        &assessed("redis-sentinel-wait", "version", "lease=5s work=1s sentinel_down_after=2s").faults[2];
     assert_eq!(
         (&failover.outcome, failover.weak_spot().unwrap().1),
         (&Outcome::NoneSeen, "wait-loses-election")
@@ -236,7 +233,7 @@ fn flags_without_effect_are_refused() {
         ("", "--lock"),
         ("redisson", "--library redisson"),
         ("--lock redis --storage postgress", "did you mean `postgres`?"),
-        ("--lock etcd --fence read-write --storage s3", "cannot compare fencing tokens"),
+        ("--lock etcd --fence token --storage s3", "cannot compare fencing tokens"),
         ("--lock redis --storage s3 --set data=shared", "on the servers of redis"),
         ("--lock redis --storage redis --separate-storage --set data=shared", "omit one of the two"),
         ("--lock mysql-galera --set data=shared", "cannot hold the data"),

@@ -28,13 +28,14 @@ use fencepost_input::shell::Program;
 use fencepost_reports::exit::Exit;
 use fencepost_review::suite;
 use fencepost_scenarios::definition::expectation::{Count, Party};
+use fencepost_scenarios::definition::fence_names::fence_name;
 use fencepost_scenarios::definition::selection::Selection;
 use fencepost_scenarios::execution::runner::{Options, run_scenario};
 use fencepost_scenarios::file::builtin;
 use fencepost_scenarios::screen::published::published;
-use fencepost_scenarios::screen::summary::{self, Judgement, View};
+use fencepost_scenarios::screen::summary::{self, Detail, Judgement, View};
 use fencepost_scenarios::verdict::judge;
-use fencepost_scenarios::{Results, RowResult, fence_name};
+use fencepost_scenarios::{Results, RowResult};
 
 struct Ran(Results);
 
@@ -125,8 +126,8 @@ fn every_scenario_meets_its_expectations_on_one_screen_and_is_deterministic() {
         let took = Some((Duration::from_secs(10), 2));
         let view = View { width: 80, colour: false, took, program: &Program::cargo_run() };
         let judgement = Judgement { judged: true, required: &[], failures: &[] };
-        let screen =
-            summary::overview(scenario, results, judgement, view) + &published(scenario, results, &[], 80);
+        let screen = summary::summary(scenario, results, judgement, view, Detail::All)
+            + &published(scenario, results, &[], 80);
         overview::assert_one_screen(&screen);
     }
 }

@@ -137,7 +137,7 @@ fn slow_a_waiting_client_repeats_the_job_when_the_first_one_releases() {
         (REDIS_PY, "--set work=1min..830s --apart 825s", Some("causes")),
         (REDIS_PY, "--set work=1min --set lock_at_least=9min --apart 9min", Some("causes")),
         (REDIS_PY, "--set work=7min --apart 2min", Some("other_timing")),
-        ("--library redisson", "--fence cas --apart 20s", Some("causes")),
+        ("--library redisson", "--fence version --apart 20s", Some("causes")),
         ("--lock postgres-advisory", "--set work=7min --apart 7min", Some("causes")),
         // ShedLock never waits.
         ("--library shedlock-jdbc", "--set work=7s --apart 7s", None),
@@ -231,7 +231,7 @@ fn advice_names_the_setting_that_overrides_the_usual_one() {
 
 #[test]
 fn no_answer_is_forced() {
-    let ran = review("--library redis-py --fence cas --symptom lost-update -v");
+    let ran = review("--library redis-py --fence version --symptom lost-update -v");
     assert_eq!(ran.code, 5, "{}", ran.stdout);
     for part in ["(not reproduced)", "audit --job", "audit --library redis-py"] {
         assert!(ran.stdout.contains(part), "{}", ran.stdout);
@@ -254,7 +254,7 @@ fn only_a_fence_is_said_to_protect_the_data_from_a_pause() {
     let changes = Vec::from_iter(
         pause["tested_changes"].as_array().unwrap().iter().map(|tested| &tested["changes"][0]),
     );
-    assert_eq!(changes, ["--fence cas"]);
+    assert_eq!(changes, ["--fence version"]);
 }
 
 #[test]
@@ -280,7 +280,7 @@ fn each_saved_cause_replays() {
 fn slow_a_review_saves_the_outage_for_which_it_fails() {
     let dir = scratch("saved-outage");
     let run = |arguments: &str| run_in(&dir, arguments);
-    let ran = run("review --lock redis-no-ttl --fence cas --save .");
+    let ran = run("review --lock redis-no-ttl --fence version --save .");
     assert!(ran.code == 3 && ran.stdout.contains("--save failures"), "{}", ran.stdout);
     let text = fs::read_to_string(dir.join("outage.toml")).unwrap();
     let replay = run(text.lines().next().unwrap().strip_prefix("# fencepost ").unwrap());

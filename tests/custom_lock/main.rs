@@ -92,7 +92,7 @@ fn files_and_overrides_reach_its_settings() {
 #[test]
 fn the_headline_scenarios_and_the_matrix_inject_their_faults() {
     for name in ["gc-pause", "clock-step", "failover", "lost-fsync"] {
-        assert_safe(LOCK, name, "cas");
+        assert_safe(LOCK, name, "version");
     }
     assert!(matrix::parts(&[], 1).unwrap()[0].scenario.locks.contains(&&LOCK));
     let typo = builtin::load("gc-pause").unwrap().set("test_takeovr=1s").unwrap_err();
@@ -135,7 +135,7 @@ fn a_hunt_breaks_it_and_reports_a_panic_with_its_scenario() {
 #[test]
 #[should_panic(expected = "inconclusive")]
 fn the_assertion_fails_if_no_fault_applies() {
-    assert_safe(LOCK, "leader-crash", "cas");
+    assert_safe(LOCK, "leader-crash", "version");
 }
 
 #[test]
@@ -158,7 +158,7 @@ fn with_setting(name: &'static str) -> LockInfo {
 #[test]
 fn it_cannot_shadow_a_parameter_or_an_alias() {
     assert!(Catalogue::builtin().with(with_setting("other_wait")).is_ok());
-    for name in ["lease", "drift_ppm", "renew_every", "redis_fsync", "pgbouncer_tcp_keepidle"] {
+    for name in ["lease", "drift_ppm", "renew_every"] {
         assert!(Catalogue::builtin().with(with_setting(name)).is_err(), "{name}");
     }
     // The parameters of every run cannot yield their names, so a new one must not be a possible name of a setting.

@@ -1,4 +1,4 @@
-//! A program that was written for a release keeps the names that built-in locks have taken since.
+//! A custom name hides the built-in one.
 
 use std::env;
 use std::process::Command;
@@ -14,6 +14,7 @@ use fencepost_scenarios::{Row, Scenario};
 
 use super::{LOCK, TAKEOVER};
 
+const RESERVED: [&str; 2] = ["none", "redis"];
 const CASE: &str = "FENCEPOST_TEST_COLLISION";
 
 /// Returns a custom lock with these names of its own, its family and its setting.
@@ -23,48 +24,39 @@ fn custom([name, family, setting]: [&'static str; 3]) -> &'static LockInfo {
     Box::leak(Box::new(LockInfo { name, family, ..LOCK }))
 }
 
-/// Returns each way in which a custom lock can collide with a recent family, with a lock of that family.
-fn collisions() -> Vec<(&'static LockInfo, [&'static str; 3])> {
-    let mut cases = Vec::new();
-    for family in
-        catalogue::families().filter(|family| catalogue::is_built_in(family) && catalogue::is_recent(family))
-    {
-        let locks = Vec::from_iter(LOCKS.iter().filter(|lock| lock.family == family));
-        let released = LOCKS.iter().filter(|lock| !catalogue::is_recent(lock.family));
-        let shared = Vec::from_iter(released.flat_map(|lock| lock.family.settings));
-        let own = family.settings.iter().find(|setting| !shared.contains(setting));
-        cases.push((locks[0], [family.name, family.name, "mine_wait"]));
-        cases.push((locks[0], [locks[locks.len() - 1].name, "mine", "mine_wait"]));
-        cases.extend(own.map(|setting| (locks[0], ["mine", "mine", setting.name])));
-    }
-    cases
+/// Returns the names of a custom lock for each family, and for a lock and a setting of some.
+fn collisions() -> impl Iterator<Item = [&'static str; 3]> {
+    let families = catalogue::families().map(|family| family.name).filter(|name| !RESERVED.contains(name));
+    let locks = ["redis-naive", "postgres-lease", "mysql-get-lock"].map(|name| [name, "mine", "mine_wait"]);
+    let settings =
+        ["redis_fsync", "cluster_node_timeout", "mysql_wait_timeout"].map(|name| ["mine", "mine", name]);
+    families.map(|name| [name, name, "mine_wait"]).chain(locks).chain(settings)
 }
 
 /// Installing is irreversible, so each case runs in a process of its own.
 #[test]
-fn a_recent_family_yields_to_a_custom_lock_with_one_of_its_names() {
+fn a_built_in_name_yields_to_a_custom_lock() {
     if let Ok(case) = env::var(CASE) {
-        let [hidden, names @ ..]: [&str; 4] = Vec::from_iter(case.leak().split(' ')).try_into().unwrap();
-        return yields(catalogue::lock(hidden).unwrap(), custom(names));
+        return yields(custom(Vec::from_iter(case.leak().split(' ')).try_into().unwrap()));
     }
-    for (hidden, names) in collisions() {
-        let case = format!("{} {}", hidden.name, names.join(" "));
+    for case in collisions().map(|names| names.join(" ")) {
         let mut command = Command::new(env::current_exe().unwrap());
-        let ran = command.arg("a_recent_family_yields").env(CASE, &case).output().unwrap();
+        let ran = command.arg("a_built_in_name_yields").env(CASE, &case).output().unwrap();
         assert!(ran.status.success(), "{case}: {}", String::from_utf8_lossy(&ran.stdout));
     }
 }
 
-fn yields(hidden: &'static LockInfo, lock: &'static LockInfo) {
+fn yields(lock: &'static LockInfo) {
     let (calm, setting) = (builtin::load("calm").unwrap(), &lock.family.settings[0]);
     let stranger = custom(["stranger", "stranger", "stranger_wait"]);
     assert_eq!(lock.profile(), stranger.profile());
     Catalogue::builtin().with(*lock).unwrap().install().unwrap();
 
     assert_eq!((catalogue::lock(lock.name), lock.profile()), (Some(lock), stranger.profile()));
-    assert!(catalogue::built_in_locks().all(|built_in| built_in.family != hidden.family));
-    for library in catalogue::libraries().iter().filter(|library| library.base.family == hidden.family) {
-        assert!(catalogue::library(library.lock.name).is_none());
+    let is_hidden = |built_in: &LockInfo| built_in.name == lock.name || built_in.family == lock.family;
+    assert!(catalogue::built_in_locks().eq(LOCKS.iter().filter(|built_in| !is_hidden(built_in))));
+    for library in catalogue::libraries() {
+        assert_eq!(catalogue::library(library.lock.name).is_none(), is_hidden(library.base));
     }
     assert_eq!(
         known(setting.name).unwrap().belongs_to().unwrap(),
@@ -85,12 +77,12 @@ fn yields(hidden: &'static LockInfo, lock: &'static LockInfo) {
         assert!(run_seed(&config).unwrap().analysis.counts.jobs_finished > 0);
     }
     let rows = &matrix::parts(&[], 1).unwrap()[0].scenario.locks;
-    assert!(rows.contains(&lock) && !rows.contains(&hidden));
+    assert!(rows.contains(&lock) && rows.iter().all(|row| *row == lock || !is_hidden(row)));
 }
 
 #[test]
-fn every_name_that_was_free_in_the_release_still_is() {
-    for lock in LOCKS.iter().filter(|lock| catalogue::is_recent(lock.family)) {
+fn every_built_in_name_is_free_but_no_built_in_family() {
+    for lock in LOCKS.iter().filter(|lock| !RESERVED.contains(&lock.family.name)) {
         Catalogue::builtin().with(*custom([lock.name, lock.family.name, "mine_wait"])).map(drop).unwrap();
         let error = Catalogue::builtin().with(LockInfo { name: "mine", ..*lock }).unwrap_err();
         assert!(error.to_string().ends_with("belongs to a built-in family"), "{error}");
@@ -109,9 +101,11 @@ fn referring_to(name: &str, lock: &str) -> Scenario {
 
 #[test]
 fn a_custom_parameter_keeps_the_name_of_a_newer_one() {
-    let released = Vec::from_iter(LOCKS.iter().filter(|lock| !catalogue::is_recent(lock.family)));
-    let recent = LOCKS.iter().filter(|lock| catalogue::is_recent(lock.family));
-    let settings = recent.flat_map(|lock| lock.family.settings.iter().map(move |setting| (lock, setting)));
+    let newer = ["redis-cluster", "redis-managed", "redis-durable", "mysql", "dynamodb"];
+    let is_recent = |lock: &&LockInfo| newer.iter().any(|name| lock.family.name.starts_with(name));
+    let (recent, released): (Vec<&LockInfo>, Vec<_>) = LOCKS.iter().partition(is_recent);
+    let settings =
+        recent.into_iter().flat_map(|lock| lock.family.settings.iter().map(move |setting| (lock, setting)));
     let own = Vec::from_iter(
         settings.filter(|(_, setting)| !released.iter().any(|lock| lock.family.settings.contains(setting))),
     );

@@ -5,7 +5,7 @@ use fencepost_models::catalogue::{self, FENCES, Library};
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_scenarios::definition::fault::fit::fits;
 use fencepost_scenarios::definition::fault::scene::is_client;
-use fencepost_scenarios::definition::fence_names::fence_label;
+use fencepost_scenarios::definition::fence_names::fence_name;
 use fencepost_scenarios::verdict::sound_fences;
 use fencepost_scenarios::{Row, Scenario, applies};
 use fencepost_sim::fault::{self, FaultKind, Target, Trigger};
@@ -58,7 +58,7 @@ pub(crate) fn catalogue() -> Value {
     json!({
         "setup": first,
         "locks": Value::from_iter(locks),
-        "fences": Value::from_iter(FENCES.iter().map(|fence| (fence_label(fence.mode), fence.summary))),
+        "fences": Value::from_iter(FENCES.iter().map(|fence| (fence.name, fence.summary))),
         "challenges": Value::from_iter(challenges),
         "ranges": Value::from_iter(ranges.map(|(key, range)| (key, vec![*range.start(), *range.end()]))),
     })
@@ -79,7 +79,7 @@ fn fences(scenario: &Scenario, row: Row) -> Vec<&'static str> {
     let suits = |fence: &FenceMode| *fence != FenceMode::Off && applies(row.lock, *fence) && can_run(*fence);
     let mut all: Vec<FenceMode> = row.workload.fences().filter(suits).collect();
     all.sort_by_key(|fence| !sound_fences(row.workload).contains(fence));
-    all.into_iter().map(fence_label).collect()
+    all.into_iter().map(fence_name).collect()
 }
 
 /// Returns the faults that the nodes and links of a run can suffer, each at time 0.

@@ -4,7 +4,7 @@ use fencepost_checker::history::{Entry, Event, F};
 use fencepost_models::catalogue::Library;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::RunOutput;
-use fencepost_scenarios::definition::fence_names::fence_label;
+use fencepost_scenarios::definition::fence_names::fence_name;
 use fencepost_scenarios::execution::runner::{self, RunError};
 use fencepost_scenarios::file::change::Change;
 use fencepost_scenarios::output::saved::SavedRun;
@@ -40,7 +40,7 @@ impl Run {
         let (scenario, row) = setup.scenario()?;
         // The page lists no aliases, so the response has the canonical names.
         row.lock.name.clone_into(&mut setup.lock);
-        fence_label(row.fence).clone_into(&mut setup.fence);
+        fence_name(row.fence).clone_into(&mut setup.fence);
         let config = scenario.run_config(row, setup.seed.into());
         let (output, cluster) = cluster::record(&config);
         let result = runner::judge(&config, &output).map_err(|contradiction| {
@@ -143,7 +143,7 @@ impl Run {
         let (scenario, row) = fix.apply(&self.scenario, self.row)?;
         for part in fix.parts() {
             match part {
-                Change::Fence(fence) => fence_label(*fence).clone_into(&mut setup.fence),
+                Change::Fence(fence) => fence_name(*fence).clone_into(&mut setup.fence),
                 Change::Lock(lock) => lock.name.clone_into(&mut setup.lock),
                 Change::Set("lease", _) => {
                     setup.lease = Some(scenario.parameters_of(row.lock).lease().low / NS_PER_MS as i64)
@@ -158,7 +158,7 @@ impl Run {
 fn label(fix: &Change) -> String {
     match fix {
         Change::Set(name, value) => format!("{name}={value}"),
-        Change::Fence(fence) => format!("fence {}", fence_label(*fence)),
+        Change::Fence(fence) => format!("fence {}", fence_name(*fence)),
         Change::Lock(lock) => {
             format!("{} {}", if Library::of(lock).is_some() { "library" } else { "lock" }, lock.name)
         }

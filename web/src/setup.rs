@@ -9,7 +9,7 @@ use fencepost_models::catalogue::targets::LEDGER;
 use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::systems::redis::replicated::DOWN_AFTER;
 use fencepost_scenarios::definition::fault::scene::Scene;
-use fencepost_scenarios::definition::fence_names::fence_labels;
+use fencepost_scenarios::definition::fence_names::fence_names;
 use fencepost_scenarios::definition::selection::{RowFilter, Selection};
 use fencepost_scenarios::experiment::builder::Builder;
 use fencepost_scenarios::{Row, Scenario, applies};
@@ -194,7 +194,7 @@ impl Setup {
         let lock =
             lock.ok_or_else(|| unknown("lock", &self.lock, crate::menu::locks().map(|known| known.name)))?;
         let fence = catalogue::fence(&self.fence);
-        let fence = fence.ok_or_else(|| unknown("fence", &self.fence, fence_labels()))?;
+        let fence = fence.ok_or_else(|| unknown("fence", &self.fence, fence_names()))?;
         Ok(Row { lock, fence, workload: catalogue::workload(WORKLOAD).expect("it is built in") })
     }
 

@@ -185,7 +185,7 @@ fn hand_placed_faults_are_blamed_only_for_what_they_did() {
         ),
         (
             "redis",
-            "read-write",
+            "token",
             json!([cut("client-1", "ledger", 3_500, 16_000)]),
             "rejected a stale request",
             "cut off",
@@ -239,8 +239,9 @@ fn bad_requests_are_refused_with_a_cause() {
 #[test]
 fn the_download_restores_the_same_run() {
     let faults = json!([late_write(12_000), clock_step("redis", 1_000)]);
-    let response =
-        response(&json!({ "lock": "redis", "fence": "cas", "lease": 3_000, "seed": 7, "faults": faults }));
+    let response = response(
+        &json!({ "lock": "redis", "fence": "version", "lease": 3_000, "seed": 7, "faults": faults }),
+    );
     let saved: SavedRun = serde_json::from_str(response["saved"].as_str().unwrap()).unwrap();
     let (_, _, config) = saved.restore("playground.json".as_ref()).unwrap();
     let digest = run_seed(&config).unwrap().digest;
@@ -299,7 +300,7 @@ fn solution(challenge: &Challenge) -> Value {
         "two-holders" => json!([fault("pause", "client-1", 2_000, 16_000)]),
         "redis-server" => json!([clock_step("redis", 3_500)]),
         "etcd" => json!([late_write_of("client-2", 16_000)]),
-        "etcd-write-fence" | "etcd-read-write-fence" => json!([late_write_of("client-2", 11_500)]),
+        "etcd-write-fence" | "etcd-token-fence" => json!([late_write_of("client-2", 11_500)]),
         "redlock" => json!(["redis-1", "redis-2", "redis-3"].map(|node| clock_step(node, 2_000))),
         name => panic!("{name} has no known solution"),
     }
@@ -332,7 +333,9 @@ fn each_challenge_has_a_solution_and_rejects_cheats() {
             let (_, other) = sibling.iter().find(|(lock, _)| setup["lock"] == *lock).unwrap();
             setup["lock"] = json!(other);
         });
-        breaks("Lock ", &|setup| setup["fence"] = json!(if setup["fence"] == "off" { "cas" } else { "off" }));
+        breaks("Lock ", &|setup| {
+            setup["fence"] = json!(if setup["fence"] == "off" { "version" } else { "off" })
+        });
         breaks("Lock ", &|setup| setup["lease"] = json!(2_000));
         breaks("At most", &|setup| setup["faults"].as_array_mut().unwrap().push(late_write(1)));
         breaks("No fault", &|setup| setup["faults"] = json!([fault("power-off", "ledger", 4_000, 1_000)]));

@@ -10,6 +10,7 @@ use std::time::Duration;
 use fencepost_checker::history::FenceMode;
 use fencepost_models::catalogue::WORKLOADS;
 use fencepost_models::client::lock::LockInfo;
+use fencepost_models::client::profile::Profile;
 use fencepost_models::harness::config::RunConfig;
 use fencepost_models::workload::{Pace, WorkloadInfo};
 use fencepost_scenarios::definition::fault::scene::is_client;
@@ -103,8 +104,12 @@ impl Plan {
     /// Returns the scenario and rows for a client that behaves like `lock`.
     pub(crate) fn select(&self, lock: LockInfo) -> Result<(Scenario, Selection), Error> {
         let mut scenario = self.scenario.clone();
+        let lock = LockInfo { name: self.subject.name(), ..lock };
+        // The model's profile describes the real client only if it is the model of that library.
+        let is_modelled = self.model().name == lock.name;
+        let lock = if is_modelled { lock } else { lock.with_profile(Profile::assumed(&lock)) };
         // Rows refer to their lock for the life of the process.
-        scenario.locks = vec![Box::leak(Box::new(LockInfo { name: self.subject.name(), ..lock }))];
+        scenario.locks = vec![Box::leak(Box::new(lock))];
         let selection = Selection::of(&scenario, &self.filter)?;
         if let Some((row, _)) = selection.rows.iter().find(|(row, _)| !is_supported(row.workload)) {
             return Err(Error::Refused(format!(

@@ -16,8 +16,7 @@ pub(super) fn anomaly_names(anomaly: Anomaly) -> [&'static str; 2] {
         Anomaly::DuplicateInsert => ["duplicate-insert", "a duplicate insert after a check"],
         Anomaly::CheckThenAct => ["check-then-act", "a check-then-act race"],
         Anomaly::ReadSkew => ["read-skew", "read skew"],
-        // JSON keeps to its released names, of which this is the most general.
-        Anomaly::StaleRead => ["check-then-act", "a stale read"],
+        Anomaly::StaleRead => ["stale-read", "a stale read"],
         Anomaly::Deadlock => ["deadlock", "a deadlock"],
     }
 }

@@ -6,7 +6,6 @@ use super::library::OwnName;
 use super::{Library, base_lock};
 use crate::base::setting::Setting;
 use crate::client::lock::LockInfo;
-use crate::client::profile::{HasProfile, Profile};
 use crate::harness::config::RunConfig;
 
 pub use crate::harness::behaviour::{
@@ -15,12 +14,6 @@ pub use crate::harness::behaviour::{
 pub use crate::harness::mistake::{MISTAKE, Mistake};
 
 impl LockInfo {
-    /// Returns the properties that the lock declares. A custom lock declares them with
-    /// [`Catalogue::with_profile`](super::Catalogue::with_profile).
-    pub fn profile(&self) -> Profile {
-        self.declared_profile()
-    }
-
     /// Returns the settings for the fsync latency of a lock's servers. Custom locks too name them `SYSTEM_fsync`.
     pub fn fsync_settings(&self) -> impl Iterator<Item = &'static Setting> + use<> {
         self.family.settings.iter().filter(|setting| setting.name.ends_with("_fsync"))

@@ -3,14 +3,15 @@
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::{error, fmt, iter, ptr};
 
+use super::behaviour;
 use super::takeover::{self, Takeover};
-use super::{LOCKS, behaviour, installed_locks, released};
 use crate::base::setting::{Setting, SettingKind};
 use crate::client::lock::{Family, LockInfo};
 use crate::client::profile::Profile;
 
-/// `raft` is an alias on the command line, and `default` is a key of the `seeds` table.
-const RESERVED_NAMES: &[&str] = &["raft", "default"];
+/// `raft` is an alias on the command line, `default` is a key of the `seeds` table, `none` is the baseline of every
+/// comparison, and `redis` is the default lock.
+const RESERVED_NAMES: &[&str] = &["raft", "default", "none", "redis"];
 
 /// The parameters of every run whose names would otherwise be valid for a setting.
 const RESERVED_SETTINGS: &[&str] =
@@ -18,14 +19,14 @@ const RESERVED_SETTINGS: &[&str] =
 
 /// The locks of one call to [`Catalogue::install`], in a list that grows without blocking its readers.
 struct Installation {
-    locks: Vec<(LockInfo, Profile)>,
+    locks: Vec<LockInfo>,
     /// The effect of these locks and of all earlier ones.
     takeover: OnceLock<Takeover>,
     next: OnceLock<Box<Installation>>,
 }
 
 impl Installation {
-    const fn of(locks: Vec<(LockInfo, Profile)>) -> Self {
+    const fn of(locks: Vec<LockInfo>) -> Self {
         Installation { locks, takeover: OnceLock::new(), next: OnceLock::new() }
     }
 }
@@ -35,7 +36,8 @@ fn installations() -> impl Iterator<Item = &'static Installation> {
     iter::successors(Some(&HEAD), |installation| installation.next.get().map(Box::as_ref))
 }
 
-pub(super) fn installed() -> impl Iterator<Item = &'static (LockInfo, Profile)> {
+/// Returns the locks that programs have installed, in that order.
+pub fn installed_locks() -> impl Iterator<Item = &'static LockInfo> {
     installations().flat_map(|installation| &installation.locks)
 }
 
@@ -48,7 +50,7 @@ pub(super) fn takeover() -> &'static Takeover {
 #[derive(Clone, Debug)]
 #[must_use = "call `install` to make the locks available"]
 pub struct Catalogue {
-    custom: Vec<(LockInfo, Profile)>,
+    custom: Vec<LockInfo>,
 }
 
 impl Catalogue {
@@ -59,7 +61,7 @@ impl Catalogue {
 
     /// Adds a lock. Custom locks may share a family, and families may share an identical setting.
     ///
-    /// A name that a later version gives to a built-in lock, family or setting keeps the meaning that it has here.
+    /// Its names hide those of a built-in lock, family or setting.
     ///
     /// # Errors
     /// Fails if the name of the lock, its family or a setting is malformed, reserved or already used in this
@@ -77,15 +79,11 @@ impl Catalogue {
         validate(&lock)?;
         let is_fraction = profile.renewal_interval.is_none_or(|(part, whole)| 0 < part && part < whole);
         ensure(is_fraction, "lock", lock.name, "the renewal interval must be a fraction between 0 and 1")?;
-        LOCKS
-            .iter()
-            .filter(|built_in| released::has_lock(built_in.name))
-            .chain(self.custom.iter().map(|(custom, _)| custom))
-            .try_for_each(|other| check_conflicts(&lock, other))?;
+        self.custom.iter().try_for_each(|other| check_conflicts(&lock, other))?;
         // Built-in services select their client by the name of the lock, so they cannot run other locks.
         let is_custom = !takeover::is_built_in(lock.family);
         ensure(is_custom, "family", lock.family.name, "the name belongs to a built-in family")?;
-        self.custom.push((lock, profile));
+        self.custom.push(lock.with_profile(profile));
         Ok(self)
     }
 
@@ -100,11 +98,11 @@ impl Catalogue {
     pub fn install(mut self) -> Result<(), CatalogueError> {
         static INSTALLING: Mutex<()> = Mutex::new(());
         let _installing = INSTALLING.lock().unwrap_or_else(PoisonError::into_inner);
-        self.custom.retain(|(lock, profile)| {
+        self.custom.retain(|lock| {
             let is_same = |other: &LockInfo| other == lock && is_identical(other.family, lock.family);
-            !installed().any(|(other, declared)| is_same(other) && declared == profile)
+            !installed_locks().any(|other| is_same(other) && other.profile == lock.profile)
         });
-        for (lock, _) in &self.custom {
+        for lock in &self.custom {
             installed_locks().try_for_each(|other| check_conflicts(lock, other))?;
         }
         if let Some(last) = installations().last().filter(|_| !self.custom.is_empty()) {
@@ -186,7 +184,7 @@ fn check_conflicts(lock: &LockInfo, other: &LockInfo) -> Result<(), CatalogueErr
     // `--lock` accepts both lock names and family names.
     ensure(lock.name != other.family.name, "lock", lock.name, "another family already has this name")?;
     ensure(family.name != other.name, "family", family.name, "another lock already has this name")?;
-    let keeps_its_name = |setting: &&Setting| !takeover::yields_its_name(setting);
+    let keeps_its_name = |setting: &&Setting| !takeover::is_built_in_setting(setting);
     family.settings.iter().filter(keeps_its_name).try_for_each(|setting| {
         let mut others = other.family.settings.iter().filter(keeps_its_name);
         let agrees = others.all(|candidate| candidate.name != setting.name || candidate == setting);

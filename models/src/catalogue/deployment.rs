@@ -6,24 +6,9 @@
 use std::sync::LazyLock;
 
 use super::library::{Library, libraries};
-use super::{built_in, lock, takeover};
+use super::{LOCKS, lock, takeover};
 use crate::client::lock::LockInfo;
 use crate::client::profile::{Deployment, Profile, SEPARATOR};
-
-/// A client on a deployment, for which the catalogue has no entry of its own.
-pub(super) enum Derived {
-    Lock(LockInfo, Profile),
-    Library(Library),
-}
-
-impl Derived {
-    pub(super) fn entry(&self) -> (&LockInfo, Profile) {
-        match self {
-            Derived::Lock(lock, profile) => (lock, *profile),
-            Derived::Library(library) => (&library.lock, library.profile),
-        }
-    }
-}
 
 /// Returns the deployments, in catalogue order.
 pub fn deployments() -> Vec<&'static Deployment> {
@@ -46,14 +31,14 @@ pub fn place(client: &'static LockInfo, deployment: &str) -> Option<&'static Loc
 /// Returns the documented lock of the deployment on which a placed client runs. Returns any other lock unchanged.
 pub fn standard_lock(placed: &LockInfo) -> &LockInfo {
     let is_placed = placed.client_name() != placed.name;
-    let standard = standards().find(|(_, standard, _)| is_placed && standard.family == placed.family);
-    standard.map_or(placed, |(_, lock, _)| lock)
+    let standard = standards().find(|(_, standard)| is_placed && standard.family == placed.family);
+    standard.map_or(placed, |(_, lock)| lock)
 }
 
 /// Returns the derived lock or library with this name. If the pair has an entry of its own, returns that.
 pub(super) fn find(name: &str) -> Option<&'static LockInfo> {
     let (client, deployment) = name.split_once(SEPARATOR)?;
-    let mut locks = derived().map(Derived::entry).map(|(lock, _)| lock);
+    let mut locks = PLACED_LOCKS.iter().chain(PLACED_LIBRARIES.iter().map(|library| &library.lock));
     let known = locks.find(|lock| lock.name == name && !takeover::is_hidden(lock));
     known.or_else(|| {
         let client = lock(client)?;
@@ -63,19 +48,17 @@ pub(super) fn find(name: &str) -> Option<&'static LockInfo> {
     })
 }
 
-pub(super) fn derived() -> impl Iterator<Item = &'static Derived> {
-    static LOCKS: LazyLock<Vec<Derived>> = LazyLock::new(derive_locks);
-    static LIBRARIES: LazyLock<Vec<Derived>> = LazyLock::new(|| derive_libraries(&LOCKS));
-    LOCKS.iter().chain(LIBRARIES.iter())
-}
+/// The locks on other deployments, for which the catalogue has no entry of their own.
+static PLACED_LOCKS: LazyLock<Vec<LockInfo>> = LazyLock::new(derive_locks);
+/// The same for the libraries.
+pub(super) static PLACED_LIBRARIES: LazyLock<Vec<Library>> = LazyLock::new(derive_libraries);
 
 /// Returns each deployment with the first lock that declares it, whose profile describes its servers.
-fn standards() -> impl Iterator<Item = (&'static Deployment, &'static LockInfo, Profile)> {
-    static ALL: LazyLock<Vec<(&Deployment, &LockInfo, Profile)>> = LazyLock::new(|| {
-        let mut all = Vec::from_iter(
-            built_in().filter_map(|(lock, profile)| Some((profile.deployment?, lock, profile))),
-        );
-        all.dedup_by_key(|(deployment, ..)| deployment.name);
+fn standards() -> impl Iterator<Item = (&'static Deployment, &'static LockInfo)> {
+    static ALL: LazyLock<Vec<(&Deployment, &LockInfo)>> = LazyLock::new(|| {
+        let mut all =
+            Vec::from_iter(LOCKS.iter().filter_map(|lock| Some((lock.profile().deployment?, lock))));
+        all.dedup_by_key(|(deployment, _)| deployment.name);
         all
     });
     ALL.iter().copied()
@@ -86,44 +69,41 @@ fn name(client: &str, deployment: &Deployment) -> String {
 }
 
 /// Moves a client to the servers of `standard`. The texts and lists are leaked once, for a list that lives as long as the process.
-fn moved(
-    (client, profile): (&LockInfo, Profile),
-    (deployment, standard, servers): (&Deployment, &LockInfo, Profile),
-) -> (LockInfo, Profile) {
+fn moved(client: &LockInfo, (deployment, standard): (&Deployment, &LockInfo)) -> LockInfo {
+    let (profile, servers) = (client.profile(), standard.profile());
     let name_here = |client| deployment.equivalent(client).unwrap_or_else(|| name(client, deployment).leak());
     let summary = format!("{}; on {}", client.summary, deployment.title).leak();
     let lock = LockInfo { name: name_here(client.name), family: standard.family, summary, ..*client };
     let corrected = profile.corrected.map(name_here);
     let failover_remedies = [profile.failover_remedies, servers.failover_remedies].concat().leak();
-    (lock, Profile { corrected, failover_remedies, ..profile.on_servers_of(servers) })
+    lock.with_profile(Profile { corrected, failover_remedies, ..profile.on_servers_of(servers) })
 }
 
-fn derive_locks() -> Vec<Derived> {
-    let pairs = standards().flat_map(|target @ (deployment, ..)| {
-        let is_new = move |(client, _): &(&LockInfo, Profile)| {
+fn derive_locks() -> Vec<LockInfo> {
+    let placed = standards().flat_map(|target @ (deployment, _)| {
+        let is_new = move |client: &&LockInfo| {
             Some(client.family.name) == deployment.clients_of && deployment.equivalent(client.name).is_none()
         };
-        built_in().filter(is_new).map(move |client| moved(client, target))
+        LOCKS.iter().filter(is_new).map(move |client| moved(client, target))
     });
-    pairs.map(|(lock, profile)| Derived::Lock(lock, profile)).collect()
+    placed.collect()
 }
 
-fn derive_libraries(locks: &'static [Derived]) -> Vec<Derived> {
-    let place = |library: &Library, target: (&'static Deployment, _, _)| {
-        let (deployment, ..) = target;
+fn derive_libraries() -> Vec<Library> {
+    let place = |library: &Library, target: (&'static Deployment, _)| {
+        let (deployment, _) = target;
         let derived_name = name(library.base.name, deployment);
         let base_name = deployment.equivalent(library.base.name).unwrap_or(&derived_name);
-        let mut bases = built_in().chain(locks.iter().map(Derived::entry));
-        let (base, _) = bases.find(|(lock, _)| lock.name == base_name)?;
-        let (lock, profile) = moved((&library.lock, library.profile), target);
-        let (defaults, profile) = (library.defaults.clone(), Profile { base: Some(base), ..profile });
+        let base = LOCKS.iter().chain(&*PLACED_LOCKS).find(|lock| lock.name == base_name)?;
+        let lock = moved(&library.lock, target);
+        let lock = lock.with_profile(Profile { base: Some(base), ..lock.profile() });
         // A measurement was made on the library's own deployment.
-        Some(Derived::Library(Library { lock, base, defaults, profile, measured: None, ..*library }))
+        Some(Library { lock, base, defaults: library.defaults.clone(), measured: None, ..*library })
     };
-    let pairs = standards().flat_map(|target @ (deployment, ..)| {
+    let placed = standards().flat_map(|target @ (deployment, _)| {
         let unnamed =
             libraries().iter().filter(move |library| deployment.equivalent(library.lock.name).is_none());
         unnamed.filter_map(move |library| place(library, target))
     });
-    pairs.collect()
+    placed.collect()
 }

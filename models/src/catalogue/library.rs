@@ -7,11 +7,11 @@ use std::ops::RangeInclusive;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use super::deployment::{Derived, derived};
+use super::deployment::PLACED_LIBRARIES;
 use super::takeover;
 use crate::base::policy::RequestPolicy;
 use crate::client::lock::LockInfo;
-use crate::client::profile::{Profile, SEPARATOR};
+use crate::client::profile::SEPARATOR;
 use crate::harness::config::RunConfig;
 
 pub use names::{Literal, Notation, OwnName};
@@ -33,7 +33,6 @@ pub struct Library {
     pub omits: &'static str,
     /// The behaviour that was measured on the real software, or `None` if only its source was read.
     pub(crate) measured: Option<&'static str>,
-    pub(super) profile: Profile,
     pub(crate) refusal: Refusal,
     pub(crate) own_names: &'static [OwnName],
     pub(crate) is_scheduler: bool,
@@ -50,10 +49,7 @@ pub fn libraries() -> &'static [Library] {
 
 /// Returns the [`libraries`], followed by each of them on the other [deployments](super::deployments) that it supports.
 pub fn placed_libraries() -> impl Iterator<Item = &'static Library> {
-    libraries().iter().chain(derived().filter_map(|entry| match entry {
-        Derived::Library(library) => Some(library),
-        Derived::Lock(..) => None,
-    }))
+    libraries().iter().chain(&*PLACED_LIBRARIES)
 }
 
 /// Looks up one of the [`placed_libraries`] by name. It is hidden together with the lock that models it.
@@ -80,7 +76,7 @@ impl Library {
 
     /// Returns the library's handling of its requests, out of the box.
     pub fn requests(&self) -> RequestPolicy {
-        self.profile.requests
+        self.lock.profile().requests
     }
 
     /// Says whether the library was measured or only read, without a final full stop.

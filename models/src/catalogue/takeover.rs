@@ -1,58 +1,36 @@
-//! Lets a custom lock keep its names if a later version gave them to built-in locks, families or settings.
+//! Lets a custom name hide the built-in one, so that a new built-in lock never breaks a program.
 //!
-//! Once such a lock is installed, each name means what it did before:
-//!
-//! - A built-in family that is not [`released`] is hidden, with its locks, libraries and settings, if the custom lock uses
-//!   any name of that family.
-//! - In a released family, only the newer lock is hidden, or the newer setting keeps its default.
+//! A hidden family takes its locks and libraries with it. A hidden setting keeps its default.
 
 use std::sync::LazyLock;
 
-use super::{LOCKS, custom, released};
+use super::{LOCKS, custom};
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, LockInfo};
 
 /// The effect of the installed locks on the built-in ones.
 #[derive(Debug)]
 pub(super) struct Takeover {
-    /// The names of the hidden locks.
-    hidden: Vec<&'static str>,
-    /// The hidden families.
-    families: Vec<&'static Family>,
+    /// The names of the installed locks and of their families.
+    names: Vec<&'static str>,
     /// The custom settings that have the name of a different built-in one.
     replacements: Vec<&'static Setting>,
-    /// The built-in settings that those replace, and those of hidden families only.
+    /// The built-in settings that those replace, and those of hidden locks only.
     withdrawn: Vec<&'static Setting>,
 }
 
 impl Takeover {
     pub(super) fn by(installed: &[&'static LockInfo]) -> Self {
-        let is_used = |name| installed.iter().any(|lock| lock.name == name || lock.family.name == name);
-        let replacements: Vec<_> = settings(installed.iter().copied())
-            .filter(|custom| {
-                added().iter().any(|built_in| built_in.name == custom.name && built_in != custom)
-            })
-            .collect();
-        let is_replaced = |setting: &Setting| replacements.iter().any(|custom| custom.name == setting.name);
-        // A setting that a released family also has is no reason to hide a recent one.
-        let shared: Vec<_> = settings(LOCKS.iter().filter(|lock| !is_recent(lock.family))).collect();
-        let collides = |lock: &&LockInfo| {
-            let Family { name, settings, .. } = *lock.family;
-            is_used(lock.name)
-                || is_used(name)
-                || settings.iter().any(|setting| is_replaced(setting) && !shared.contains(&setting))
+        let names = Vec::from_iter(installed.iter().flat_map(|lock| [lock.name, lock.family.name]));
+        let replaces = |custom: &&Setting| {
+            built_in_settings().any(|other| other.name == custom.name && other != *custom)
         };
-        let families: Vec<_> = LOCKS
-            .iter()
-            .filter(|lock| is_recent(lock.family))
-            .filter(collides)
-            .map(|lock| lock.family)
-            .collect();
-        let (hidden, shown): (Vec<_>, Vec<_>) =
-            LOCKS.iter().partition(|lock| is_used(lock.name) || families.contains(&lock.family));
-        let kept: Vec<_> = settings(shown.into_iter()).filter(|setting| !is_replaced(setting)).collect();
-        let withdrawn = added().iter().copied().filter(|setting| !kept.contains(setting)).collect();
-        Takeover { hidden: hidden.iter().map(|lock| lock.name).collect(), families, replacements, withdrawn }
+        let replacements = Vec::from_iter(settings(installed.iter().copied()).filter(replaces));
+        let is_replaced = |setting: &Setting| replacements.iter().any(|custom| custom.name == setting.name);
+        let shown = LOCKS.iter().filter(|lock| !has_any_name(lock, &names));
+        let kept = Vec::from_iter(settings(shown).filter(|setting| !is_replaced(setting)));
+        let withdrawn = built_in_settings().filter(|setting| !kept.contains(setting)).collect();
+        Takeover { names, replacements, withdrawn }
     }
 }
 
@@ -60,15 +38,17 @@ fn settings<'l>(locks: impl Iterator<Item = &'l LockInfo>) -> impl Iterator<Item
     locks.flat_map(|lock| lock.family.settings)
 }
 
-/// Returns `true` if an installed lock has hidden a built-in lock, or a client that is placed on its family.
-pub(super) fn is_hidden(built_in: &LockInfo) -> bool {
-    let Takeover { hidden, families, .. } = custom::takeover();
-    hidden.contains(&built_in.name) || families.contains(&built_in.family)
+fn has_any_name(lock: &LockInfo, names: &[&str]) -> bool {
+    names.contains(&lock.name) || names.contains(&lock.family.name)
 }
 
-/// Returns `true` if `setting` is a built-in one whose name a custom lock may use for another.
-pub(super) fn yields_its_name(setting: &Setting) -> bool {
-    added().contains(&setting)
+/// Returns `true` if an installed lock has hidden a built-in lock, or a client that is placed on its family.
+pub(super) fn is_hidden(built_in: &LockInfo) -> bool {
+    has_any_name(built_in, &custom::takeover().names)
+}
+
+pub(super) fn is_built_in_setting(setting: &Setting) -> bool {
+    built_in_settings().any(|built_in| built_in == setting)
 }
 
 /// Returns `true` for a built-in family or a copy of one, but not for a custom family of the same name.
@@ -79,11 +59,6 @@ pub fn is_built_in(family: &Family) -> bool {
 /// Compares everything but the entry points, which have an address in each crate that names them.
 pub(super) fn is_alike(a: &Family, b: &Family) -> bool {
     (a.name, a.fault_targets, a.settings) == (b.name, b.fault_targets, b.settings)
-}
-
-/// Returns `true` for a built-in family whose names were free in a release that had custom locks.
-pub fn is_recent(built_in: &Family) -> bool {
-    !released::has_family(built_in.name)
 }
 
 /// Returns `true` if an installed lock has replaced the built-in parameter `name` with a setting of its own, or has hidden
@@ -97,19 +72,18 @@ pub fn is_addressable(setting: &Setting) -> bool {
     let replacement = custom::takeover().replacements.iter().find(|custom| custom.name == setting.name);
     replacement.map_or_else(
         // A lock that is not installed has no parameter, even if a built-in one has the name of its setting.
-        || added().iter().all(|built_in| built_in.name != setting.name || *built_in == setting),
+        || built_in_settings().all(|built_in| built_in.name != setting.name || built_in == setting),
         |custom| *custom == setting,
     )
 }
 
-/// Returns the built-in settings that [yield their names](yields_its_name), once each.
-fn added() -> &'static [&'static Setting] {
-    static ADDED: LazyLock<Vec<&Setting>> = LazyLock::new(|| {
-        let mut added: Vec<_> = settings(LOCKS.iter()).collect();
-        added.sort_by_key(|setting| setting.name);
-        added.dedup();
-        added.retain(|setting| !released::has_setting(setting.name));
-        added
+/// Returns the settings of the built-in families, once each.
+fn built_in_settings() -> impl Iterator<Item = &'static Setting> {
+    static ALL: LazyLock<Vec<&Setting>> = LazyLock::new(|| {
+        let mut all = Vec::from_iter(settings(LOCKS.iter()));
+        all.sort_by_key(|setting| setting.name);
+        all.dedup();
+        all
     });
-    &ADDED
+    ALL.iter().copied()
 }

@@ -13,13 +13,14 @@ use fencepost_sim::{FaultEvent, Message, Node, World};
 use crate::base::fault_targets::FaultTargets;
 use crate::base::rpc::{NoReply, Replied, Rpc, Traced};
 use crate::base::setting::Setting;
+use crate::client::profile::Profile;
 use crate::harness::config::RunConfig;
 use crate::harness::run::{Hooks, RunOutput};
 use crate::recording::recorder::{Recorder, WorkerRecorder};
 use crate::resources::access::{AnyAccess, ResourceAccess};
 
 /// A catalogue entry for a lock. Each client variant is a separate lock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub struct LockInfo {
     /// The name, of the form `family[-variant]`.
     pub name: &'static str,
@@ -37,13 +38,57 @@ pub struct LockInfo {
     pub misuse: Option<ClientMisuse>,
     /// The location of the protected data.
     pub data: DataPlacement,
+    /// The lock's own profile, or `None` for the one that its family derives.
+    pub profile: Option<&'static Profile>,
 }
+
+/// Leaves out the profile, so that a lock equals its entry in the catalogue.
+impl PartialEq for LockInfo {
+    fn eq(&self, other: &Self) -> bool {
+        let fields = |lock: &Self| {
+            (
+                lock.name,
+                lock.family,
+                lock.summary,
+                lock.tokens,
+                lock.check,
+                lock.renews,
+                lock.misuse,
+                lock.data,
+            )
+        };
+        fields(self) == fields(other)
+    }
+}
+
+impl Eq for LockInfo {}
 
 impl LockInfo {
     /// Returns the entry of a lock with tokens, whose client renews its lease and checks its deadline before each write.
     pub(crate) const fn new(family: &'static Family, name: &'static str, summary: &'static str) -> LockInfo {
         let (check, data) = (CheckDepth::BeforeWrite, DataPlacement::Separate);
-        LockInfo { name, family, summary, tokens: true, check, renews: true, misuse: None, data }
+        LockInfo {
+            name,
+            family,
+            summary,
+            tokens: true,
+            check,
+            renews: true,
+            misuse: None,
+            data,
+            profile: None,
+        }
+    }
+
+    /// Returns the properties that the lock declares.
+    pub fn profile(&self) -> Profile {
+        self.profile.copied().unwrap_or_else(|| (self.family.profile)(self))
+    }
+
+    /// Gives the lock a profile of its own, which lives as long as the process.
+    #[must_use]
+    pub fn with_profile(self, profile: Profile) -> LockInfo {
+        LockInfo { profile: Some(Box::leak(Box::new(profile))), ..self }
     }
 }
 
@@ -90,6 +135,8 @@ pub struct Family {
     pub fault_targets: &'static FaultTargets,
     /// The settings specific to this family.
     pub settings: &'static [Setting],
+    /// Derives the profile of one of its locks.
+    pub profile: fn(&LockInfo) -> Profile,
     /// The entry point: [`run_with`](crate::harness::run::run_with), instantiated for the family's
     /// [`Service`].
     pub run: fn(&RunConfig, Hooks) -> RunOutput,

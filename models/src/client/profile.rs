@@ -1,7 +1,4 @@
-//! The properties that a lock declares beyond its [`LockInfo`].
-//!
-//! `LockInfo` cannot gain fields, because programs construct it. The catalogue therefore keeps a [`Profile`] for each
-//! lock that it lists.
+//! The properties from which a lock's settings, reviews and advice follow.
 
 use std::time::Duration;
 
@@ -268,7 +265,7 @@ impl Profile {
     }
 
     /// Returns the profile of a lock that declares none. One that does not renew need not implement renewal.
-    pub(crate) const fn assumed(lock: &LockInfo) -> Profile {
+    pub const fn assumed(lock: &LockInfo) -> Profile {
         Profile::new(if lock.renews { Lifetime::Renewable } else { Lifetime::Fixed })
     }
 
@@ -306,12 +303,4 @@ impl Profile {
     pub(crate) fn corrected_by(self, standard: &'static str, lock: &LockInfo) -> Profile {
         Profile { corrected: (lock.name != standard).then_some(standard), ..self }
     }
-}
-
-/// Access to a lock's profile for the layers below the catalogue, which implements it for [`LockInfo`].
-///
-/// Unlike a registry that the catalogue fills, this cannot be used too early.
-pub(crate) trait HasProfile {
-    /// Returns the profile. An altered copy of a lock keeps that of the original.
-    fn declared_profile(&self) -> Profile;
 }

@@ -1,14 +1,13 @@
 //! What a system knows about its own settings: which values are safe, how to apply them, and when they have no effect.
 //!
-//! [`Setting`] cannot gain fields, because programs construct it. Each system therefore has a table of [`Advice`] beside
-//! its settings, and the catalogue lists the tables. A setting needs an entry only if there is something to say.
+//! Advice refers to locks, faults and runs, which are all above [`Setting`]. Each system therefore has a table of
+//! [`Advice`] beside its settings, in the order in which to propose them. A setting needs no entry.
 
 use super::behaviour::{DEADLINE_CHECK, ON_SIGTERM, RENEW, RENEW_EVERY};
 use super::mistake::MISTAKE;
 use super::requests::{OWNER_SCOPE, REQUEST_TIMEOUT, USER_TIMEOUT};
 use crate::base::setting::{Setting, SettingKind, Settings};
 use crate::client::lock::LockInfo;
-use crate::client::profile::HasProfile;
 use crate::harness::config::RunConfig;
 use crate::harness::system_fault::SystemFault;
 use crate::recording::notes::Note;
@@ -163,7 +162,7 @@ impl Advice {
     /// Returns a clause on why a run ignores the setting, or `None` if it does not.
     pub(crate) fn why_ignored(&self, config: &RunConfig) -> Option<String> {
         let RunConfig { lock, settings, faults, .. } = config;
-        let includes_lock = |(_, test): &Locks| test(lock.declared_profile().base.unwrap_or(lock));
+        let includes_lock = |(_, test): &Locks| test(lock.profile().base.unwrap_or(lock));
         if let Some((locks, _)) = self.exemption.filter(includes_lock) {
             return Some(format!("it does not apply to {locks}"));
         }
@@ -222,7 +221,7 @@ fn either(values: &[&str]) -> String {
 
 /// Returns `true` for a lock that waits in its server, and has neither an owner value nor requests that can be repeated.
 fn is_held_by_session(lock: &LockInfo) -> bool {
-    lock.declared_profile().lifetime.is_database_session()
+    lock.profile().lifetime.is_database_session()
 }
 
 /// The settings of clients and their drivers.
@@ -246,6 +245,6 @@ pub(crate) const CLIENTS: &[Advice] = &[
     Advice::on(&OWNER_SCOPE)
         .apply(&[("default", "stop sharing one identity between the holders of the lock")])
         .except("locks without an owner value, such as row, advisory and named locks", |lock| {
-            is_held_by_session(lock) || lock.declared_profile().omits_owner
+            is_held_by_session(lock) || lock.profile().omits_owner
         }),
 ];

@@ -9,7 +9,7 @@ use fencepost_checker::history::{CheckDepth, RestartPolicy};
 
 use crate::base::setting::Setting;
 use crate::client::lock::{ClientMisuse, DataPlacement};
-use crate::client::profile::{HasProfile, Lifetime, Profile};
+use crate::client::profile::{Lifetime, Profile};
 use crate::harness::config::RunConfig;
 use crate::harness::mistake::MISTAKE;
 use crate::recording::lull::IDLING;
@@ -107,7 +107,7 @@ fn fixes_renewal(lifetime: Lifetime) -> Option<&'static str> {
 
 impl RunConfig {
     pub(crate) fn profile(&self) -> Profile {
-        self.lock.declared_profile()
+        self.lock.profile()
     }
 
     /// Returns the renewal interval, or `None` if the client does not renew.

@@ -105,18 +105,6 @@ pub fn info(mode: FenceMode) -> &'static FenceInfo {
     FENCES.iter().find(|info| info.mode == mode).expect("every fence mode is in the list")
 }
 
-/// Returns the name of `mode` for people. [`FenceInfo::name`] is the one in JSON and CSV, and both select it.
-pub fn label(mode: FenceMode) -> &'static str {
-    match mode {
-        FenceMode::ReadWrite => "token",
-        FenceMode::ReadWriteInMemory => "token-in-memory",
-        FenceMode::ReadWriteLazy => "token-lazy",
-        FenceMode::ReadWriteUnnumbered => "token-unnumbered",
-        FenceMode::Cas => "version",
-        FenceMode::Off | FenceMode::Write | FenceMode::Idempotency => info(mode).name,
-    }
-}
-
 /// Creates the fence for `mode`.
 pub fn fence(mode: FenceMode) -> Box<dyn Fence> {
     (info(mode).make)()

@@ -65,6 +65,7 @@ const FAMILY: Family = Family {
     name: "chubby",
     fault_targets: &FAULT_TARGETS,
     settings: &[LOCK_DELAY, FSYNC],
+    profile,
     run: run_with::<Chubby>,
 };
 

@@ -78,6 +78,7 @@ const FAMILY: Family = Family {
     name: "consul",
     fault_targets: &FAULT_TARGETS,
     settings: &[COUNT, FSYNC, LOCK_DELAY, CHECK_FAILS_AFTER],
+    profile,
     run: run_with::<Consul>,
 };
 

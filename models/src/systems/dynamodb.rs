@@ -65,6 +65,7 @@ const FAMILY: Family = Family {
     name: "dynamodb",
     fault_targets: &table::FAULT_TARGETS,
     settings: &[SKIP_BLOCKING_WAIT, ADDITIONAL_WAIT, FSYNC, REQUEST_TIMEOUT, RESENDS],
+    profile,
     run: run_with::<DynamoDb>,
 };
 

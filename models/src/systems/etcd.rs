@@ -97,6 +97,7 @@ const FAMILY: Family = Family {
     name: "etcd",
     fault_targets: &FAULT_TARGETS,
     settings: &[COUNT, FSYNC, BATCH, RELEASE],
+    profile,
     run: run_with::<Etcd>,
 };
 

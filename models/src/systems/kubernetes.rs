@@ -40,6 +40,7 @@ const FAMILY: Family = Family {
     name: "kubernetes",
     fault_targets: &FAULT_TARGETS,
     settings: &[FSYNC, OWNER_SCOPE],
+    profile,
     run: run_with::<Kubernetes>,
 };
 

@@ -25,6 +25,7 @@ pub use api::Version;
 pub use client::{Item, Kv};
 
 use crate::client::lock::{Family, LockInfo, Service, lease_declaration};
+use crate::client::profile::Profile;
 use crate::harness::config::RunConfig;
 use crate::harness::run::run_with;
 use crate::recording::availability::Availability;
@@ -53,6 +54,7 @@ impl<L: KvLock> KvService<L> {
         name: L::NAME,
         fault_targets: &server::FAULT_TARGETS,
         settings: L::SETTINGS,
+        profile: Profile::assumed,
         run: run_with::<Self>,
     };
 

@@ -143,6 +143,7 @@ const FAMILY: Family = Family {
         REQUEST_TIMEOUT,
         OWNER_SCOPE,
     ],
+    profile,
     run: run_with::<Mysql>,
 };
 

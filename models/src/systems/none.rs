@@ -17,8 +17,13 @@ use crate::recording::recorder::Recorder;
 use crate::resources::access::OwnConnection;
 
 /// A family without servers, settings or fault targets.
-const FAMILY: Family =
-    Family { name: "none", fault_targets: &FaultTargets::NOTHING, settings: &[], run: run_with::<NoService> };
+const FAMILY: Family = Family {
+    name: "none",
+    fault_targets: &FaultTargets::NOTHING,
+    settings: &[],
+    profile,
+    run: run_with::<NoService>,
+};
 
 /// The baseline.
 pub const LOCKS: &[LockInfo] = &[LockInfo {
@@ -28,6 +33,7 @@ pub const LOCKS: &[LockInfo] = &[LockInfo {
     tokens: false,
     check: CheckDepth::None,
     renews: false,
+    profile: None,
     misuse: None,
     data: DataPlacement::Separate,
 }];

@@ -48,7 +48,6 @@ use crate::base::fault_targets::{FaultTargets, NodeCount, NodeInfo, Point, SERVE
 use crate::base::rpc::Traced;
 use crate::base::setting::Setting;
 use crate::client::lock::{Family, LockInfo, Service};
-use crate::client::profile::HasProfile;
 use crate::harness::advice::{ANY, Advice, Hazard};
 use crate::harness::config::RunConfig;
 use crate::harness::requests::{OWNER_SCOPE, REQUEST_TIMEOUT};
@@ -143,7 +142,7 @@ const POOLER_KEEPALIVE: Setting = Setting::duration(
 const DIRECT_LOCKS: &str = "locks that connect without PgBouncer";
 
 fn is_direct(lock: &LockInfo) -> bool {
-    !lock.declared_profile().has_pooler
+    !lock.profile().has_pooler
 }
 
 /// What a report may say about each setting: the values that are `safe` against a hazard, the instruction to `apply` a
@@ -188,6 +187,7 @@ const FAMILY: Family = Family {
         REQUEST_TIMEOUT,
         OWNER_SCOPE,
     ],
+    profile,
     run: run_with::<Postgres>,
 };
 

@@ -66,8 +66,13 @@ use server::Server;
 /// The service name that clients connect to.
 const SERVICE: &str = "redis";
 
-const FAMILY: Family =
-    Family { name: "redis", fault_targets: &FAULT_TARGETS, settings: SETTINGS, run: run_with::<Redis> };
+const FAMILY: Family = Family {
+    name: "redis",
+    fault_targets: &FAULT_TARGETS,
+    settings: SETTINGS,
+    profile: profile::single,
+    run: run_with::<Redis>,
+};
 
 const SETTINGS: &[Setting] = settings![persistence::SETTINGS, memory::SETTINGS, requests::SETTINGS];
 

@@ -75,6 +75,7 @@ const FAMILY: Family = Family {
     name: "zookeeper",
     fault_targets: &FAULT_TARGETS,
     settings: &[COUNT, FSYNC],
+    profile,
     run: run_with::<ZooKeeper>,
 };
 

@@ -4,6 +4,7 @@ use fencepost_models::base::fault_targets::FaultTargets;
 use fencepost_models::base::setting::Setting;
 use fencepost_models::catalogue::{self, Catalogue, CatalogueError, LOCKS};
 use fencepost_models::client::lock::{Family, LockInfo};
+use fencepost_models::client::profile::Profile;
 use fencepost_models::harness::run::run_with;
 use fencepost_models::systems::none::NoService;
 use fencepost_models::systems::redis::Redis;
@@ -13,6 +14,7 @@ fn lock(name: &'static str, family: &'static str, settings: &[Setting]) -> LockI
         name: family,
         fault_targets: &FaultTargets::NOTHING,
         settings: settings.to_vec().leak(),
+        profile: Profile::assumed,
         run: run_with::<NoService>,
     };
     LockInfo { name, family: Box::leak(Box::new(family)), ..*catalogue::lock("none").unwrap() }
@@ -55,19 +57,27 @@ fn invalid_definitions_are_rejected() {
         (lock("x", "x*", &[]), "family `x*`: use lowercase"),
         (lock("raft", "x", &[]), "reserved"),
         (lock("default", "x", &[]), "reserved"),
-        (lock("redis", "x", &[]), "another lock"),
-        (lock("postgres", "x", &[]), "lock `postgres`: another"),
-        (lock("x", "redis", &[]), "another family"),
-        (lock("x", "redis-naive", &[]), "another lock"),
+        (lock("none", "x", &[]), "reserved"),
+        (lock("x", "redis", &[]), "reserved"),
         (LockInfo { name: "x", ..LOCKS[0] }, "built-in family"),
         (lock("x", "x", &[count("lease")]), "prefix"),
         (lock("x", "x", &[count("drift_ppm")]), "reserved"),
-        (lock("x", "x", &[count("etcd_servers")]), "a different setting"),
         (lock("x", "x", &[count("x_a"), count("x_a")]), "twice"),
         (lock("x", "x", &[Setting::count("x_a", 9, (0, 5), "")]), "default"),
         (lock("x", "x", &[Setting::choice("x_a", &[], "")]), "empty"),
     ] {
         let error = Catalogue::builtin().with(lock).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+    let first = Catalogue::builtin().with(lock("one", "ones", &[count("one_a")])).unwrap();
+    for (lock, expected) in [
+        (lock("one", "x", &[]), "another lock"),
+        (lock("ones", "x", &[]), "lock `ones`: another family"),
+        (lock("x", "ones", &[]), "another family"),
+        (lock("x", "one", &[]), "another lock"),
+        (lock("x", "x", &[Setting::count("one_a", 2, (0, 5), "")]), "a different setting"),
+    ] {
+        let error = first.clone().with(lock).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }
     assert!(install(&[lock("x", "x", &[]); 2]).is_err());

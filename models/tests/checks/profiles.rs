@@ -22,8 +22,13 @@ fn built_in() -> impl Iterator<Item = &'static LockInfo> {
 }
 
 fn custom(name: &'static str) -> LockInfo {
-    let family =
-        Family { name, fault_targets: &FaultTargets::NOTHING, settings: &[], run: run_with::<NoService> };
+    let family = Family {
+        name,
+        fault_targets: &FaultTargets::NOTHING,
+        settings: &[],
+        profile: Profile::assumed,
+        run: run_with::<NoService>,
+    };
     LockInfo { name, family: Box::leak(Box::new(family)), ..*catalogue::lock("none").unwrap() }
 }
 

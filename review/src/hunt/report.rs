@@ -13,7 +13,6 @@ use std::path::Path;
 use fencepost_reports::document::{Block, Section};
 use fencepost_reports::numbers::{counted, grouped};
 use fencepost_reports::signal::{Label, Signal};
-use fencepost_scenarios::definition::fence_names::label_of_fence;
 use fencepost_scenarios::failure::checks::Check;
 use fencepost_scenarios::output::saved::MODEL_REVISION;
 use fencepost_scenarios::verdict::Claim;
@@ -30,12 +29,7 @@ pub(crate) fn subject(report: &Report) -> String {
     let settings = &report.settings;
     let shard =
         if report.shard == Shard::WHOLE { String::new() } else { format!(", shard {}", report.shard) };
-    format!(
-        "{}, fence {}, workload {}{shard}",
-        settings.lock,
-        label_of_fence(&settings.fence),
-        settings.workload
-    )
+    format!("{}, fence {}, workload {}{shard}", settings.lock, settings.fence, settings.workload)
 }
 
 /// States the result of a hunt. One without findings passes only if it was neither interrupted nor too short.

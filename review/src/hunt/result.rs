@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use fencepost_reports::exit::Exit;
+use fencepost_scenarios::definition::fence_names::current_fence_name;
 use fencepost_scenarios::output::build::Build;
 use fencepost_scenarios::output::saved::MODEL_REVISION;
 use fencepost_scenarios::verdict::Claim;
@@ -15,7 +16,7 @@ use crate::hunt::verdict::SearchResult;
 use crate::shard::Shard;
 
 /// Name and version of the format.
-pub const SCHEMA: &str = "fencepost.hunt/1";
+pub const SCHEMA: &str = "fencepost.hunt/2";
 
 /// The length of a search. Shrinking comes on top.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -158,7 +159,15 @@ impl Report {
             |why: String| HuntError::Invalid(format!("this is not the output of `hunt --json`: {why}"));
         let report: Report = serde_json::from_str(text).map_err(|error| invalid(error.to_string()))?;
         match report.schema.as_str() {
-            SCHEMA => Ok(report),
+            // The first version differs only in the names of fences.
+            SCHEMA | "fencepost.hunt/1" => {
+                let fence = current_fence_name(&report.settings.fence).to_owned();
+                Ok(Report {
+                    schema: SCHEMA.to_owned(),
+                    settings: Settings { fence, ..report.settings },
+                    ..report
+                })
+            }
             other => Err(invalid(format!("its schema is {other:?}, not {SCHEMA:?}"))),
         }
     }

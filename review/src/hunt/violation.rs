@@ -56,7 +56,7 @@ impl Violation {
     }
 }
 
-/// `fencepost.hunt/1` stores a finding's anomaly and party only as the identifiers that this module writes, so they are
+/// A hunt's report stores a finding's anomaly and party only as the identifiers that this module writes, so they are
 /// read back here and nowhere else.
 impl super::Finding {
     /// Returns `true` if a hunt's finding is a lock that no client obtains again.

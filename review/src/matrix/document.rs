@@ -3,7 +3,7 @@
 
 use fencepost_input::shell::Program;
 use fencepost_scenarios::definition::fault::families::{FAMILIES, Family};
-use fencepost_scenarios::definition::scenario::fence_name;
+use fencepost_scenarios::definition::fence_names::fence_name;
 use fencepost_scenarios::output::json::{RowDocument, row_documents};
 use fencepost_scenarios::verdict::{Basis, Claim};
 use serde::Serialize;
@@ -12,7 +12,7 @@ use super::advice::ADVICE;
 use super::{Cell, Cost, Evidence, Fit, Matrix, Search, best_fence};
 
 /// Name and version of the format.
-pub const SCHEMA: &str = "fencepost.matrix/1";
+pub const SCHEMA: &str = "fencepost.matrix/2";
 
 /// The JSON form of a matrix.
 #[derive(Debug, Serialize)]

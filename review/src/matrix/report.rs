@@ -15,7 +15,7 @@ use fencepost_reports::signal::{Label, Signal};
 use fencepost_reports::verdict::Verdict;
 use fencepost_reports::wording::enumeration;
 use fencepost_scenarios::definition::fault::families::{FAMILIES, Family};
-use fencepost_scenarios::definition::fence_names::fence_label;
+use fencepost_scenarios::definition::fence_names::fence_name;
 use fencepost_scenarios::screen::conclusion::{either, listed};
 use fencepost_scenarios::screen::grouping::group;
 
@@ -151,10 +151,10 @@ fn cell_label(search: Option<&Search>, matrix: &Matrix) -> Label {
         Cell::Held => Label::new("no-loss", Signal::Pass),
         // A column has room for one mark.
         Cell::Fenced(fence) | Cell::Saved(fence) if is_only_possible => {
-            Label::new(format!("{}?", fence_label(fence)), Signal::Warn)
+            Label::new(format!("{}?", fence_name(fence)), Signal::Warn)
         }
-        Cell::Fenced(fence) => Label::new(fence_label(fence), Signal::Warn),
-        Cell::Saved(fence) => Label::new(format!("{}*", fence_label(fence)), Signal::Warn),
+        Cell::Fenced(fence) => Label::new(fence_name(fence), Signal::Warn),
+        Cell::Saved(fence) => Label::new(format!("{}*", fence_name(fence)), Signal::Warn),
         Cell::Failed => Label::new("LOST", Signal::Fail),
         Cell::Unknown if is_only_possible => Label::new("LOST?", Signal::Warn),
         Cell::Unknown => Label::new("not run", Signal::Unknown),
@@ -168,10 +168,10 @@ pub(crate) fn fitness(fit: &Fit, cost: &Cost, duplicates_max: u64) -> [Label; 7]
         |number: Option<u64>| plain(number.map_or_else(|| "-".to_owned(), |count| count.to_string()));
     let data = match (fit.is_for_correctness(), fit.fence()) {
         _ if fit.fails_without_fault() => Label::new("fails with no fault", Signal::Fail),
-        (true, Some(fence)) => Label::new(format!("proved with {}", fence_label(fence)), Signal::Pass),
+        (true, Some(fence)) => Label::new(format!("proved with {}", fence_name(fence)), Signal::Pass),
         (true, None) => Label::new("proved", Signal::Pass),
         (false, Some(fence)) if fit.keeps_data() => {
-            Label::new(format!("proved with {}*", fence_label(fence)), Signal::Warn)
+            Label::new(format!("proved with {}*", fence_name(fence)), Signal::Warn)
         }
         (false, _) if !fit.loses_data() => Label::new("not proved", Signal::Unknown),
         (false, _) => Label::new("unsuitable", Signal::Fail),

@@ -5,10 +5,10 @@ use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_reports::exit::Exit;
 use fencepost_scenarios::advice::remedy::{Cause, Remedy};
 use fencepost_scenarios::definition::expectation::Count;
-use fencepost_scenarios::definition::fence_names::fence_label;
-use fencepost_scenarios::definition::scenario::fence_name;
+use fencepost_scenarios::definition::fence_names::fence_name;
 use fencepost_scenarios::design::outage::Outage;
 use fencepost_scenarios::design::proof::Proof;
+use fencepost_scenarios::failure::entries::{held, ownership, unobtained};
 use fencepost_scenarios::failure::sighting::Sighting;
 use fencepost_scenarios::verdict::server_loss::Fate;
 use serde::{Serialize, Serializer};
@@ -54,7 +54,6 @@ fn candidate(candidate: &Candidate, original: &Assessment) -> Value {
 
 fn assessment(assessment: &Assessment) -> Value {
     let (design, row) = (&assessment.design, assessment.design.row());
-    let key = |fence: &str| format!("\nfence = \"{fence}\"");
     json!({
         "lock": row.lock.name,
         "fence": fence_name(row.fence),
@@ -63,7 +62,7 @@ fn assessment(assessment: &Assessment) -> Value {
         "flags": design.flags(),
         // A review refuses such settings.
         "ignored_settings": [],
-        "design_file": design.text().replace(&key(fence_label(row.fence)), &key(fence_name(row.fence))),
+        "design_file": design.text(),
         "passed": assessment.exit() == Exit::AsExpected,
         "claim": assessment.claim(),
         "proof": proof(assessment),
@@ -121,23 +120,31 @@ fn as_reported(test: &FaultTest, outage: Outage) -> Outage {
 }
 
 fn outage_cause(cause: Cause) -> &'static str {
+    let names = [
+        (&held::AWAITED_EXPIRY, "lease"),
+        (&held::NO_EXPIRY, "no-expiry"),
+        (&held::ORPHAN_RENEWAL, "unused-renewal"),
+        (&held::BROKEN_RELEASE, "broken-release"),
+        (&ownership::POOLER, "other-connection"),
+        (&held::OTHER_CONNECTION, "other-connection"),
+        (&held::IDLE_SESSION, "idle-session"),
+        (&unobtained::STALLED_TRANSACTION, "idle-session"),
+        (&held::SILENT_PEER, "dead-connection"),
+        (&unobtained::FENCED_OUT, "fenced-out"),
+        (&ownership::CLIENT_CLOCK, "clock-behind"),
+        (&unobtained::BLOCKED_WAITERS, "blocked-waiters"),
+        (&unobtained::SLOW_STARTUP, "slow-startup"),
+        (&unobtained::FULL_MEMORY, "full-memory"),
+    ];
     match cause {
-        Cause::AwaitedExpiry => "lease",
-        Cause::NoExpiry | Cause::Known(_) => "no-expiry",
-        Cause::OrphanRenewal | Cause::Mistake(Mistake::UnbalancedReentry) => "unused-renewal",
-        Cause::BrokenRelease => "broken-release",
-        Cause::PooledSession | Cause::OtherConnection | Cause::Mistake(Mistake::ReleaseOnOtherConnection) => {
-            "other-connection"
-        }
-        Cause::IdleSession | Cause::OpenTransaction => "idle-session",
-        Cause::SilentPeer => "dead-connection",
+        Cause::Known(_) => "no-expiry",
+        Cause::Mistake(Mistake::UnbalancedReentry) => "unused-renewal",
+        Cause::Mistake(Mistake::ReleaseOnOtherConnection) => "other-connection",
         Cause::NotRenewed { .. } => "job-outlasts-lease",
-        Cause::FencedOut => "fenced-out",
-        Cause::ClockBehind => "clock-behind",
-        Cause::BlockedWaiters => "blocked-waiters",
-        Cause::SlowStartup => "slow-startup",
-        Cause::FullMemory => "full-memory",
-        _ => "service-unavailable",
+        _ => names
+            .into_iter()
+            .find(|(entry, _)| cause.is(entry))
+            .map_or("service-unavailable", |(_, name)| name),
     }
 }
 

@@ -196,7 +196,7 @@ mod tests {
     fn a_fix_must_survive_the_stall_that_the_search_found() {
         let (mut scenario, options) = (Design::defaults(), Options::default());
         scenario.set("work=100ms..1s").unwrap();
-        let (locks, fences) = (vec!["redis-reentrant".to_owned()], vec!["cas".to_owned()]);
+        let (locks, fences) = (vec!["redis-reentrant".to_owned()], vec!["version".to_owned()]);
         let designs =
             Design::select(&scenario, &RowFilter { locks, fences, ..RowFilter::default() }).unwrap();
         let mut original = Assessment::of_headlines(&designs[0], true, &options).unwrap();

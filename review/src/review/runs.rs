@@ -1,7 +1,7 @@
 //! Runs one scenario or one hunt on a design.
 
 use fencepost_input::distinct::distinct;
-use fencepost_scenarios::definition::scenario::fence_name;
+use fencepost_scenarios::definition::fence_names::fence_name;
 use fencepost_scenarios::definition::selection::Selection;
 use fencepost_scenarios::design::Design;
 use fencepost_scenarios::execution::runner::{Options, run_scenario};

@@ -2,12 +2,14 @@
 
 use fencepost_checker::history::Event;
 use fencepost_models::harness::run::run_compact;
+use fencepost_scenarios::advice::remedy::Cause;
 use fencepost_scenarios::definition::fault::PAUSE;
 use fencepost_scenarios::definition::selection::RowFilter;
 use fencepost_scenarios::design::Test;
 use fencepost_scenarios::experiment::SEEDS;
 use fencepost_scenarios::experiment::fitting::scaled;
 use fencepost_scenarios::experiment::probe::Probe;
+use fencepost_scenarios::failure::entries::schedule;
 use fencepost_scenarios::verdict::Claim;
 use fencepost_scenarios::verdict::safeguards::BlindRetry;
 
@@ -49,7 +51,7 @@ fn an_unaligned_schedule_fails_without_a_fault_and_its_fixes_hold_at_every_phase
     };
     let design = scheduled(&["schedule=fixed-rate", "tick_every=1min", "lock_at_least=5s"]);
     let assessment = headlines(&design);
-    assert_eq!(assessment.cause_at_rest, Some(fencepost_scenarios::advice::remedy::Cause::UnalignedSchedule));
+    assert_eq!(assessment.cause_at_rest, Some(Cause::Entry(&schedule::UNALIGNED)));
     let fixes = assessment.failures().next().unwrap().fixes();
     assert_eq!(
         Vec::from_iter(fixes.iter().map(ToString::to_string)),
@@ -72,7 +74,7 @@ fn a_changed_design_lacks_the_settings_that_a_review_would_refuse() {
 
 #[test]
 fn the_pause_outlasts_a_lock_delay() {
-    let design = design("consul", "read-write", "consul_lock_delay=60s");
+    let design = design("consul", "token", "consul_lock_delay=60s");
     assert_eq!(headline(&design, Test::Pause).outcome, Outcome::Overlapped);
 }
 
@@ -81,7 +83,7 @@ fn a_design_that_is_known_to_break_fails_its_headline() {
     for (lock, fence, fault) in [
         ("redlock", "off", Test::Pause),
         ("chubby", "off", Test::Pause),
-        ("redis-sentinel", "read-write", Test::Failover),
+        ("redis-sentinel", "token", Test::Failover),
     ] {
         let outcome = headline(&design(lock, fence, ""), fault).outcome;
         assert!(matches!(outcome, Outcome::Corrupted | Outcome::BadToken), "{lock}: {outcome:?}");
@@ -91,7 +93,7 @@ fn a_design_that_is_known_to_break_fails_its_headline() {
 #[test]
 #[ignore = "exhaustive: .ci/full runs it"]
 fn a_bad_token_that_only_the_hunt_finds_is_not_a_pass() {
-    let mut assessment = headlines(&design("zookeeper-sequence", "read-write", "work=1s"));
+    let mut assessment = headlines(&design("zookeeper-sequence", "token", "work=1s"));
     assert!(!assessment.has_bad_tokens());
     assessment.run_hunt(&Options::default()).unwrap();
     assert_eq!(assessment.defects(), [Defect::BadTokens]);
@@ -187,7 +189,7 @@ fn a_flush_is_called_harmless_only_if_the_fence_does_not_depend_on_redis() {
 
 #[test]
 fn a_missed_weak_spot_is_named_and_does_not_hold() {
-    let design = design("redis-sentinel-wait", "cas", "lease=5s work=1s sentinel_down_after=2s");
+    let design = design("redis-sentinel-wait", "version", "lease=5s work=1s sentinel_down_after=2s");
     let mut test = headline(&design, Test::Failover);
     test.record_clean_search(&design);
     assert_eq!((&test.outcome, test.weak_spot().unwrap().1), (&Outcome::NoneSeen, "wait-loses-election"));
@@ -212,7 +214,7 @@ fn a_search_refutes_a_clean_headline() {
 
 #[test]
 fn a_failover_close_to_the_limit_is_not_a_pass() {
-    let design = design("redisson-sentinel", "cas", "sentinel_down_after=55s lease=50s");
+    let design = design("redisson-sentinel", "version", "sentinel_down_after=55s lease=50s");
     assert!(headlines(&design.with_max_outage(60_000_000_000)).defects().contains(&Defect::MarginalOutage));
 }
 
@@ -227,7 +229,8 @@ fn a_standby_that_does_not_sync_a_commit_fails_for_data_beside_the_lock() {
 
 #[test]
 fn a_long_failover_is_fixed_by_the_setting_that_causes_it() {
-    let design = design("redisson@managed", "cas", "managed_dns_delay=8min").with_max_outage(420_000_000_000);
+    let design =
+        design("redisson@managed", "version", "managed_dns_delay=8min").with_max_outage(420_000_000_000);
     let fixes = headlines(&design).outage_remedy.unwrap().fixes;
     assert!(fixes.iter().any(|fix| fix.to_string().contains("managed_dns_delay")), "{fixes:?}");
 }

@@ -13,7 +13,9 @@ use super::{DesignOutcome, Outcome, Part, Report, Status, Whole};
 use crate::shard::Shard;
 
 /// Name and version of the format.
-pub const SCHEMA: &str = "fencepost.suite/1";
+pub const SCHEMA: &str = "fencepost.suite/2";
+/// The schemas whose shards merge. They differ only in the names of fences, which a merge copies.
+pub const SHARD_SCHEMAS: [&str; 2] = ["fencepost.suite/1", SCHEMA];
 
 /// The results of all scenarios.
 #[derive(Debug, Serialize)]

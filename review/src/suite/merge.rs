@@ -6,7 +6,7 @@ use fencepost_scenarios::output::build::Build;
 use serde_json::value::RawValue;
 use thiserror::Error;
 
-use super::document::{Fields, SCHEMA, ShardDocument};
+use super::document::{Fields, SHARD_SCHEMAS, ShardDocument};
 use crate::shard::{ShardError, one_of_each};
 
 /// The results of a whole suite.
@@ -59,7 +59,7 @@ impl<'a> Stored<'a> {
         let invalid = |cause: &str| MergeError::Invalid(name.to_owned(), cause.to_owned());
         let mut fields: Fields<&RawValue> =
             serde_json::from_str(text).map_err(|error| invalid(&error.to_string()))?;
-        let shard = fields.shard.take().filter(|_| fields.schema == SCHEMA);
+        let shard = fields.shard.take().filter(|_| SHARD_SCHEMAS.contains(&&*fields.schema));
         let shard = shard.ok_or_else(|| invalid("this is not a shard of a suite"))?;
         let exit = Exit::from_code(fields.exit_code).ok_or_else(|| invalid("unknown `exit_code`"))?;
         if [&shard.scenarios, &shard.designs, &shard.errors].map(Vec::len)
@@ -72,7 +72,10 @@ impl<'a> Stored<'a> {
 
     fn ensure_compatible(&self, other: &Stored) -> Result<(), MergeError> {
         let differences = [
-            ("version", self.fields.version != other.fields.version),
+            (
+                "version",
+                (&self.fields.version, &self.fields.schema) != (&other.fields.version, &other.fields.schema),
+            ),
             ("model revision", self.shard.model_revision != other.shard.model_revision),
             ("engine", self.fields.engine != other.fields.engine),
             ("--seeds", self.fields.seeds != other.fields.seeds),

@@ -11,7 +11,7 @@ use fencepost_reports::numbers::grouped;
 use fencepost_reports::paint::Paint;
 use fencepost_reports::render::terminal::render;
 use fencepost_reports::signal::{Label, Signal};
-use fencepost_scenarios::definition::fence_names::fence_label;
+use fencepost_scenarios::definition::fence_names::fence_name;
 use fencepost_scenarios::definition::selection::{RowFilter, Selection};
 use fencepost_scenarios::output::command_line;
 use fencepost_scenarios::screen::injected::left_out;
@@ -131,7 +131,7 @@ fn inconclusive(verdict: &Verdict) -> Vec<(String, Option<String>)> {
         .filter_map(|row| {
             let Row { lock, fence, workload } = row.row;
             let why = verdict.why_inconclusive(row)?;
-            Some(format!("{}, fence {}, {}: {why}", lock.name, fence_label(fence), workload.name))
+            Some(format!("{}, fence {}, {}: {why}", lock.name, fence_name(fence), workload.name))
         })
         .collect();
     let rest = all.len().saturating_sub(INCONCLUSIVE_MAX);

@@ -33,6 +33,8 @@ use fencepost_models::workload::Harm;
 
 use crate::advice::safeguards::no_mistake;
 use crate::execution::row::SeedResult;
+use crate::failure::Failure;
+use crate::failure::entries::server;
 use crate::file::change::Change;
 use crate::verdict::attribution::{Attribution, NeededSetting};
 use crate::verdict::trial::{Baseline, Goal, Outcome};
@@ -228,6 +230,10 @@ impl Diagnosis {
         Diagnosis { cause, candidates: Vec::new() }
     }
 
+    fn of(entry: &'static Failure) -> Self {
+        Diagnosis::new(Cause::Entry(entry))
+    }
+
     /// Adds candidates. An `Option` adds one or none.
     fn with(mut self, changes: impl IntoIterator<Item = Change>) -> Self {
         self.candidates.extend(changes);
@@ -249,9 +255,9 @@ fn diagnose(case: &Case<'_>, finding: &Finding) -> Option<Diagnosis> {
         Blame::Service(fault) => service::service(case, finding, fault),
         // The tokens have failed, so the only fence to propose is a version check, which needs none.
         Blame::Token(_) if is_flushed(case, finding) => {
-            Diagnosis::new(Cause::Flushed).with(fences(case, finding, &[FenceMode::Cas]))
+            Diagnosis::of(&server::FLUSH).with(fences(case, finding, &[FenceMode::Cas]))
         }
-        Blame::Token(_) if has_evicted_counter(case, finding) => Diagnosis::new(Cause::EvictedCounter)
+        Blame::Token(_) if has_evicted_counter(case, finding) => Diagnosis::of(&server::EVICTED_COUNTER)
             .with(case.against(Hazard::EvictedCounter))
             .with(fences(case, finding, &[FenceMode::Cas])),
         Blame::Token(_) => blamed.with(fences(case, finding, &[FenceMode::Cas])).with(corrected(case)),
@@ -307,7 +313,7 @@ fn fences(case: &Case<'_>, finding: &Finding, modes: &[FenceMode]) -> Vec<Change
     helps.iter().copied().filter(applies).map(Change::Fence).collect()
 }
 
-/// Proposes `read-write` if the resource uses a flawed variant of it.
+/// Proposes `token` if the resource uses a flawed variant of it.
 fn repaired_fence(case: &Case<'_>, finding: &Finding) -> Option<Change> {
     fence::info(current_fence(case, finding)).is_flawed.then_some(Change::Fence(FenceMode::ReadWrite))
 }

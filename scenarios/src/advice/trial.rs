@@ -72,7 +72,7 @@ mod tests {
     #[test]
     fn outlasting_the_same_outage_is_no_fix() {
         let text = "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = ['redis']\nworkloads = ['ledger']\n\
-                    fences = ['cas']\nseeds = 1\nparameters = { jobs = 1, give_up_after = '30s' }\n\
+                    fences = ['version']\nseeds = 1\nparameters = { jobs = 1, give_up_after = '30s' }\n\
                     faults = [{ kind = 'kill', target = 'redis', at = '1ms', duration = '2min' }]";
         let scenario = Scenario::parse("t", "t.toml", text).unwrap();
         let config = scenario.run_config(scenario.rows()[0], 0);

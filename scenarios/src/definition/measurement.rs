@@ -9,7 +9,8 @@ use fencepost_checker::history::Header;
 use fencepost_models::harness::run::RunOutput;
 use serde::Serialize;
 
-use crate::definition::scenario::{Row, Scenario, fence_name};
+use crate::definition::fence_names::fence_name;
+use crate::definition::scenario::{Row, Scenario};
 
 /// The conditions and histories of real runs.
 #[derive(Debug, Default, Serialize)]

@@ -432,8 +432,3 @@ pub(crate) fn rows(
 pub fn applies(lock: &LockInfo, fence: FenceMode) -> bool {
     lock.tokens || !fence.promise().has_bar()
 }
-
-/// Returns the name of a fence mode.
-pub fn fence_name(fence: FenceMode) -> &'static str {
-    fence::info(fence).name
-}

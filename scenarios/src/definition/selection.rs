@@ -11,7 +11,7 @@ use fencepost_models::workload::WorkloadInfo;
 use thiserror::Error;
 
 use crate::definition::fault::strike::why_none_fires;
-use crate::definition::fence_names::{fence_label, fence_labels};
+use crate::definition::fence_names::{fence_name, fence_names};
 use crate::definition::lock_names;
 use crate::definition::scenario::{Row, SEEDS_MAX, Scenario};
 use crate::definition::unknown_lock::Advice;
@@ -187,7 +187,7 @@ fn candidates(scenario: &Scenario, wanted: &RowFilter) -> Result<Vec<Row>, Selec
     if rows.is_empty() {
         return Err(SelectionError::Nothing(format!(
             "fence {} does not apply to lock {} with workload {}\n{FENCES_NEED}",
-            names(fences.iter().flatten().map(|fence| fence_label(*fence))),
+            names(fences.iter().flatten().map(|fence| fence_name(*fence))),
             names(locks.iter().map(|lock| lock.name)),
             names(workloads.iter().map(|workload| workload.name)),
         )));
@@ -210,7 +210,7 @@ fn conflicts(scenario: &Scenario, rows: &[Row]) -> Vec<String> {
     let describe = |reason| {
         let affected = || conflicting.iter().filter(|(_, own)| *own == reason).map(|(row, _)| row);
         let locks = distinct(affected().map(|row| row.lock.name)).join(" or ");
-        let fences = distinct(affected().map(|row| fence_label(row.fence))).join(" or ");
+        let fences = distinct(affected().map(|row| fence_name(row.fence))).join(" or ");
         let workloads = distinct(affected().map(|row| row.workload.name)).join(" or ");
         format!("{locks} cannot run with fence {fences} in workload {workloads}: {reason}")
     };
@@ -269,7 +269,7 @@ fn fences(scenario: &Scenario, wanted: &[String]) -> Result<Option<Vec<FenceMode
     if wanted.is_empty() {
         return Ok(scenario.fences.clone());
     }
-    let named = |name: &String| catalogue::fence(name).ok_or_else(|| unknown("fence", name, fence_labels()));
+    let named = |name: &String| catalogue::fence(name).ok_or_else(|| unknown("fence", name, fence_names()));
     wanted.iter().map(named).collect::<Result<_, _>>().map(Some)
 }
 

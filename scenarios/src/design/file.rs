@@ -17,7 +17,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::Design;
 use crate::definition::client::library_named;
-use crate::definition::fence_names::{fence_label, fence_labels};
+use crate::definition::fence_names::{fence_name, fence_names};
 use crate::definition::keys;
 use crate::definition::parameters::{Parameter, all_known, known};
 use crate::definition::scenario::Scenario;
@@ -98,7 +98,7 @@ impl Design {
             },
             format!("workload = {}", quoted(row.workload.name)),
             format!("# The storage {}.", fence::info(row.fence).summary),
-            format!("fence = {}", quoted(fence_label(row.fence))),
+            format!("fence = {}", quoted(fence_name(row.fence))),
             "\n[parameters]".to_owned(),
         ];
         let line = |parameter: &Parameter| format!("{} = {}", parameter.name, parameter.literal());
@@ -151,7 +151,7 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Desig
     let separate = separate.filter(|entry| reader.boolean(entry) == Some(true));
     let workload_names = Vec::from_iter(WORKLOADS.iter().map(|workload| workload.name));
     let workload = one_of(reader, workload, &workload_names, catalogue::workload);
-    let fence = one_of(reader, fence, &Vec::from_iter(fence_labels()), catalogue::fence);
+    let fence = one_of(reader, fence, &Vec::from_iter(fence_names()), catalogue::fence);
     let settings = settings(reader, parameters.as_ref(), lock);
     let (max_outage_ns, accepted) =
         requirements.map(|entry| read_requirements(reader, &entry)).unwrap_or_default();
@@ -162,7 +162,7 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Option<Desig
     let implied = default_workload(&scenario, &[lock], storage.as_ref().map(|(storage, _)| *storage));
     let filter = RowFilter {
         locks: vec![lock.name.to_owned()],
-        fences: vec![fence.as_ref().map_or(fence_label(FenceMode::Off).to_owned(), name)],
+        fences: vec![fence.as_ref().map_or(fence_name(FenceMode::Off).to_owned(), name)],
         workloads: Vec::from_iter(workload.as_ref().map(name).or(implied.map(str::to_owned))),
         ..RowFilter::default()
     };

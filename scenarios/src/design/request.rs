@@ -11,9 +11,9 @@ use fencepost_models::harness::behaviour::DATA;
 use fencepost_models::workload::{Harm, Pace, WORKLOADS, WorkloadInfo};
 use fencepost_reports::storage::Storage;
 
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::definition::parameters::{DEPLOYMENT, Parameter, Parameters};
-use crate::definition::scenario::{Row, Scenario, fence_name};
+use crate::definition::scenario::{Row, Scenario};
 use crate::definition::selection::{RowFilter, Selection};
 use crate::design::{Design, overrides, pooled_by, refusal, server_of, why_unsimulated, with_external_data};
 use crate::experiment::ExperimentError;
@@ -160,15 +160,15 @@ impl Design {
                 "fence {} cannot stop a call to {title}, which is made before or after the check\nuse fence \
                  idempotency if the API takes a key, and otherwise no fence. If the API itself checks the writes to \
                  a record, use workload {}",
-                fence_label(fence),
+                fence_name(fence),
                 WORKLOADS[0].name
             )
         } else if fence.promise().has_bar() && !checks_tokens {
             let offered =
-                Vec::from_iter(storage.fences().iter().map(|fence| fence_label(*fence))).join(" or ");
+                Vec::from_iter(storage.fences().iter().map(|fence| fence_name(*fence))).join(" or ");
             format!(
                 "{title} cannot compare fencing tokens, as fence {} does\nuse fence {offered}",
-                fence_label(fence)
+                fence_name(fence)
             )
         } else {
             return Ok(Design { storage: Some(storage), ..self });
@@ -368,7 +368,7 @@ pub(crate) fn check_fences(filter: &RowFilter) -> Result<(), String> {
                 "fence {} cannot protect a scheduled job, because it accepts a second run that follows the first\n\
                  use fence idempotency, with the period as the key, or no fence. If a second run does no harm, use \
                  workload {} without a schedule",
-                fence_label(fence),
+                fence_name(fence),
                 WORKLOADS[0].name
             ));
         }

@@ -15,7 +15,7 @@ use fencepost_models::resources::fence::{self, Fence};
 use fencepost_reports::exit::Exit;
 use fencepost_sim::{EngineKind, RngDomain, RngStream};
 
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::definition::scenario::{Row, Scenario};
 use crate::definition::selection::Selection;
 use crate::execution::fired::fired;
@@ -98,7 +98,7 @@ pub enum RunError {
     #[error(
         "the history of seed {seed} (lock {}, fence {}, workload {}) contradicts itself: {contradiction}\n\
          this is an internal error, please report it",
-        row.lock.name, fence_label(row.fence), row.workload.name
+        row.lock.name, fence_name(row.fence), row.workload.name
     )]
     Contradiction { row: Row, seed: u64, contradiction: Contradiction },
 }

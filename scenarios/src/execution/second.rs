@@ -4,7 +4,7 @@
 //! nonzero. Only counts that are always zero or frequently nonzero on the first engine are compared.
 
 use crate::definition::expectation::Count;
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::execution::runner::Results;
 
 /// The number of seeds on the second engine. With fewer, even frequent events could be missed.
@@ -44,7 +44,7 @@ impl EngineComparison {
                     comparison.different.push(format!(
                         "{}, fence {}, {}: {count} in {here} of {} seeds here, in {there} of {} there",
                         own.row.lock.name,
-                        fence_label(own.row.fence),
+                        fence_name(own.row.fence),
                         own.row.workload.name,
                         own.seeds,
                         other.seeds

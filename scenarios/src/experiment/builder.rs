@@ -13,8 +13,9 @@ use fencepost_sim::fault::{Fault, FaultKind, Target, Trigger};
 use crate::definition::fault::scene::Scene;
 use crate::definition::fault::strike::why_none_fires;
 use crate::definition::fault::{Number, Template, exactly, valid};
+use crate::definition::fence_names::fence_name;
 use crate::definition::parameters::{Origin, Parameter, Parameters, known};
-use crate::definition::scenario::{FORMAT, Row, SEEDS_DEFAULT, Scenario, Seeds, fence_name};
+use crate::definition::scenario::{FORMAT, Row, SEEDS_DEFAULT, Scenario, Seeds};
 use crate::file::written::{quoted, template_lines};
 
 /// The parts of a scenario with one lock, workload and fence.

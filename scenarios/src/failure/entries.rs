@@ -1,12 +1,14 @@
 //! The entries of the catalogue, grouped by what goes wrong.
 
+#![allow(missing_docs, reason = "each entry has its own description")]
+
 pub(crate) mod calls;
 pub(crate) mod expiry;
-pub(crate) mod held;
-pub(crate) mod ownership;
-pub(crate) mod schedule;
-pub(crate) mod server;
-pub(crate) mod unobtained;
+pub mod held;
+pub mod ownership;
+pub mod schedule;
+pub mod server;
+pub mod unobtained;
 pub(crate) mod writes;
 
 use fencepost_input::quantity::Span;

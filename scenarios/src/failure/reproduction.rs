@@ -13,6 +13,7 @@ use crate::advice::remedy::{self, Cause, resets, untested, worthwhile_ns};
 use crate::advice::safeguards::no_mistake;
 use crate::definition::scenario::{Row, Scenario};
 use crate::design::Design;
+use crate::failure::entries::schedule;
 use crate::failure::incident::Symptom;
 use crate::failure::sighting::{Sighting, Timing};
 use crate::file::change::Change;
@@ -117,7 +118,7 @@ pub fn candidates(
     if let Some(diagnosis) = diagnosis.as_mut().filter(|_| is_design && design.has_own_phases())
         && matches!(diagnosis.cause, Cause::RepeatedTick { .. })
     {
-        diagnosis.cause = Cause::UnalignedSchedule;
+        diagnosis.cause = Cause::Entry(&schedule::UNALIGNED);
         diagnosis.candidates.clear();
     }
     let mistake = design.mistake().filter(|_| is_design);

@@ -7,7 +7,7 @@ use fencepost_models::catalogue::behaviour::Mistake;
 use fencepost_models::client::lock::ClientMisuse;
 
 use super::Failure;
-use super::entries::{calls, expiry, held, ownership, schedule, server, unobtained, writes};
+use super::entries::{calls, expiry, held, ownership, schedule, unobtained, writes};
 use crate::advice::remedy::Cause;
 
 /// Returns what happens, in full sentences. Returns `None` if only the run can say.
@@ -32,56 +32,15 @@ impl Failure {
     /// a party but no failure.
     pub fn of(cause: Cause) -> Option<&'static Failure> {
         Some(match cause {
+            Cause::Entry(failure) => failure,
             Cause::Blamed(Blame::ClientBug { bug, .. }) => Failure::of_bug(bug),
             Cause::Blamed(_) | Cause::Known(_) => return None,
             Cause::Mistake(mistake) => Failure::of_mistake(mistake),
             Cause::Misuse(misuse) => Failure::of_misuse(misuse),
             Cause::NotRenewed { may_outlast_lease: true } => &expiry::LONG_JOB,
             Cause::NotRenewed { may_outlast_lease: false } => &expiry::NOT_RENEWED,
-            Cause::RenewalFailed => &expiry::RENEWALS_FAIL,
-            Cause::NoTimer => &expiry::NO_TIMER,
-            Cause::LateStop => &expiry::LATE_STOP,
-            Cause::SessionEnded => &expiry::IDLE_CONNECTION,
-            Cause::PooledSession => &ownership::POOLER,
-            Cause::Takeover => &ownership::TAKEOVER,
-            Cause::SharedOwner => &ownership::SHARED_IDENTITY,
-            Cause::ReusedOwner => &ownership::REUSED_OWNER,
-            Cause::RolledBack => &ownership::ROLLED_BACK,
-            Cause::ClockBehind => &ownership::CLIENT_CLOCK,
             Cause::RepeatedTick { .. } => &schedule::LATE_NODE,
-            Cause::UnalignedSchedule => &schedule::UNALIGNED,
-            Cause::ServerClock => &server::SERVER_CLOCK,
-            Cause::SessionForgotten => &server::SESSION_FORGOTTEN,
-            Cause::HealthCheck => &server::HEALTH_CHECK,
-            Cause::RestoredBackup => &server::RESTORED_BACKUP,
-            Cause::LyingDisk => &server::LYING_DISK,
-            Cause::Failover { is_synchronous: true } => &server::SYNCHRONOUS_FAILOVER,
-            Cause::Failover { is_synchronous: false } => &server::FAILOVER,
-            Cause::EvictedCounter => &server::EVICTED_COUNTER,
-            Cause::Flushed => &server::FLUSH,
-            Cause::DeletedData => &server::DELETED_DATA,
-            Cause::AbandonedMigration => &server::ABANDONED_MIGRATION,
-            Cause::InterruptedMigration => &server::INTERRUPTED_MIGRATION,
-            Cause::Unsynced => &server::SERVER_RESTART,
-            Cause::UnsyncedReplica => &server::UNSYNCED_REPLICA,
-            Cause::PartlySynchronous => &server::PARTLY_SYNCHRONOUS,
-            Cause::NotDurable => &server::NOT_DURABLE,
-            Cause::IdleSession => &held::IDLE_SESSION,
-            Cause::SilentPeer => &held::SILENT_PEER,
-            Cause::OrphanRenewal => &held::ORPHAN_RENEWAL,
-            Cause::NoExpiry => &held::NO_EXPIRY,
-            Cause::AwaitedExpiry => &held::AWAITED_EXPIRY,
-            Cause::BrokenRelease => &held::BROKEN_RELEASE,
-            Cause::OtherConnection => &held::OTHER_CONNECTION,
-            Cause::MissingReplica => &unobtained::MISSING_REPLICA,
-            Cause::MissingLog => &unobtained::MISSING_LOG,
-            Cause::FencedOut => &unobtained::FENCED_OUT,
-            Cause::BlockedWaiters => &unobtained::BLOCKED_WAITERS,
-            Cause::SlowStartup => &unobtained::SLOW_STARTUP,
-            Cause::FullMemory => &unobtained::FULL_MEMORY,
-            Cause::OpenTransaction => &unobtained::STALLED_TRANSACTION,
             Cause::ShortTimeout(_) => &unobtained::SHORT_TIMEOUT,
-            Cause::Unavailable => &unobtained::UNAVAILABLE,
         })
     }
 

@@ -6,8 +6,9 @@ use fencepost_checker::history::FenceMode;
 use fencepost_input::shell::quoted;
 use fencepost_models::client::lock::LockInfo;
 
+use crate::definition::fence_names::fence_name;
 use crate::definition::lock_names::lock_flag;
-use crate::definition::scenario::{Row, Scenario, fence_name};
+use crate::definition::scenario::{Row, Scenario};
 use crate::definition::selection::{RowFilter, Selection};
 
 /// A change to a run. It is displayed as the flag that makes it.

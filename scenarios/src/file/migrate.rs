@@ -28,6 +28,10 @@ const RELEASED: &str = "\
     redis_turnover redis_version redlock_servers redlock_timeout renewals restart retry retry_writes \
     sentinel_down_after sentinel_failover_timeout tick_every timeout work zookeeper_fsync \
     zookeeper_servers";
+/// The families of the releases whose files may use the name of a newer family's setting. This list never changes.
+const RELEASED_FAMILIES: &str = "\
+    redis redis-sentinel redlock etcd etcd-jepsen zookeeper consul chubby kubernetes postgres postgres-patroni none";
+
 /// The prefix of a renamed custom parameter.
 const PREFIX: &str = "custom-";
 
@@ -86,8 +90,10 @@ fn custom_definition(text: &str, name: &str) -> Option<usize> {
 /// a family or a deployment. No release could read that file, so it means the setting.
 fn means_recent_setting(file: &DeTable<'_>, name: &str) -> bool {
     let declares = |lock: &&LockInfo| lock.family.settings.iter().any(|setting| setting.name == name);
-    let is_recent =
-        |lock: &LockInfo| catalogue::is_built_in(lock.family) && catalogue::is_recent(lock.family);
+    let is_recent = |lock: &LockInfo| {
+        catalogue::is_built_in(lock.family)
+            && RELEASED_FAMILIES.split(' ').all(|name| name != lock.family.name)
+    };
     let owners: Vec<_> = catalogue::built_in_locks().filter(declares).collect();
     if owners.is_empty() || !owners.into_iter().all(is_recent) {
         return false;

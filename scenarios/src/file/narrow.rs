@@ -11,8 +11,9 @@ use thiserror::Error;
 use toml_edit::{Array, DocumentMut, Item, TableLike, Value};
 
 use crate::definition::expectation::Expectation;
+use crate::definition::fence_names::fence_name;
 use crate::definition::lock_names::covered_by;
-use crate::definition::scenario::{Row, Scenario, fence_name};
+use crate::definition::scenario::{Row, Scenario};
 use crate::definition::selection::{RowFilter, Selection, SelectionError};
 
 /// An error from narrowing a scenario.

@@ -9,7 +9,7 @@ use toml::de::{DeTable, DeValue};
 
 use crate::definition::fault::keys::{EVENT_KEYS, KIND, POINT_KEYS, PRESET};
 use crate::definition::fault::{kinds, presets};
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::definition::parameters::{Origin, Parameter, Parameters, has_own_default, scales};
 use crate::definition::scenario::{FORMAT, Row, Scenario};
 use crate::definition::selection::{RowFilter, Selection, SelectionError};
@@ -157,7 +157,7 @@ fn head(scenario: &Scenario, file: &File<'_>, wanted: &RowFilter, selection: &Se
         setting("format", FORMAT.to_string(), None),
         names("locks", |row| row.lock.name, &wanted.locks, "--lock"),
         names("workloads", |row| row.workload.name, &wanted.workloads, "--workload"),
-        names("fences", |row| fence_label(row.fence), &wanted.fences, "--fence"),
+        names("fences", |row| fence_name(row.fence), &wanted.fences, "--fence"),
         seeds,
     ]
 }

@@ -7,7 +7,7 @@ use fencepost_reports::render::terminal::render;
 use fencepost_reports::scene::lanes::{LEGEND, picture};
 
 use crate::Example;
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::lesson::{COURSE, Exhaustion, Lesson, Take};
 use crate::output::command_line;
 use crate::story::blame;
@@ -141,7 +141,7 @@ fn result_cells(take: &Take) -> [String; 6] {
     let counts = &take.analysis.counts;
     [
         take.row.lock.name.to_owned(),
-        fence_label(take.row.fence).to_owned(),
+        fence_name(take.row.fence).to_owned(),
         counts.double_holders.to_string(),
         counts.writes_refused.to_string(),
         counts.lost_debits.to_string(),

@@ -7,9 +7,9 @@ use fencepost_input::distinct::distinct;
 use fencepost_input::shell::{Program, quoted};
 
 use crate::definition::explanation::Counterexample;
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::definition::parameters::{self, DEPLOYMENT, Origin};
-use crate::definition::scenario::{Row, SEEDS_DEFAULT, Scenario, fence_name};
+use crate::definition::scenario::{Row, SEEDS_DEFAULT, Scenario};
 use crate::definition::selection::Selection;
 use crate::execution::row::Example;
 use crate::execution::runner::Results;
@@ -110,7 +110,7 @@ pub fn report(program: &Program, scenario: &Scenario, results: &Results) -> Stri
         flags.extend(workloads.iter().map(|workload| format!(" --workload {}", workload.name)));
     }
     if ran != scenario.rows_of(&locks, &workloads, scenario.fences.as_deref()) {
-        flags.extend(distinct(ran.iter().map(|row| format!(" --fence {}", fence_label(row.fence)))));
+        flags.extend(distinct(ran.iter().map(|row| format!(" --fence {}", fence_name(row.fence)))));
     }
     if results.first_seed > 0 {
         flags += &format!(" --seed {}", results.first_seed);
@@ -160,7 +160,7 @@ fn one_row(scenario: &Scenario, row: Row) -> String {
     // Advice can name a lock on other servers, which the chosen deployment would contradict.
     let is_elsewhere = scenario.deployment() != lock.profile().deployment.map(|own| own.name);
     let is_omitted = |name: &str| name == DEPLOYMENT && is_elsewhere && scenario.deployment().is_some();
-    let (fence, overrides) = (fence_label(fence), overrides_except(scenario, is_omitted));
+    let (fence, overrides) = (fence_name(fence), overrides_except(scenario, is_omitted));
     format!(" {} --fence {fence} --workload {}{overrides}", lock_flag(lock.name), workload.name)
 }
 

@@ -23,10 +23,10 @@ use crate::definition::expectation::{Count, Measure, Party};
 use crate::definition::fault::Template;
 use crate::definition::fault::strike::Strikes;
 use crate::definition::fault::telling::in_words;
-use crate::definition::fence_names::flags_for_json;
+use crate::definition::fence_names::fence_name;
 use crate::definition::measurement::Measurement;
 use crate::definition::parameters::{Parameter, Parameters};
-use crate::definition::scenario::{Scenario, fence_name};
+use crate::definition::scenario::Scenario;
 use crate::execution::row::{Example, LinearizabilityTally, RowResult};
 use crate::execution::runner::Results;
 use crate::output::command_line;
@@ -34,7 +34,7 @@ use crate::verdict::judge::{ExpectationSource, Failure};
 use crate::verdict::{Basis, Claim, Verdicts};
 
 /// Name and version of the format.
-pub const SCHEMA: &str = "fencepost.scenario/1";
+pub const SCHEMA: &str = "fencepost.scenario/2";
 
 /// The results of one scenario.
 #[derive(Debug, Serialize)]
@@ -275,7 +275,7 @@ fn row_document(scenario: &Scenario, row: &RowResult, basis: Basis, program: &Pr
         reproduce: row
             .first_violating_seed
             .filter(|_| can_replay)
-            .map(|seed| flags_for_json(&command_line::replay(program, scenario, row.row, Example::of(seed)))),
+            .map(|seed| command_line::replay(program, scenario, row.row, Example::of(seed))),
     }
 }
 

@@ -24,7 +24,8 @@ use thiserror::Error;
 
 use crate::definition::fault::scene::Scene;
 use crate::definition::fault::{exactly, valid};
-use crate::definition::scenario::{Row, SEEDS_MAX, Scenario, applies, fence_name};
+use crate::definition::fence_names::fence_name;
+use crate::definition::scenario::{Row, SEEDS_MAX, Scenario, applies};
 use crate::execution::panic;
 use crate::execution::runner::run_seed;
 use crate::output::build::{Build, is_built_in};

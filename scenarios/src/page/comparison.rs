@@ -14,7 +14,7 @@ use plotters::prelude::*;
 
 use crate::RowResult;
 use crate::definition::expectation::Count;
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::screen::conclusion::{anomaly_name, availability, standing};
 use crate::verdict::{Claim, LockVerdict, Standing};
 
@@ -80,7 +80,7 @@ impl Comparison {
                 fencing.iter().map(|is_fenced| if *is_fenced { "fenced" } else { "no fence" }).collect(),
                 fences
                     .iter()
-                    .map(|fence| if *fence == FenceMode::Off { "no fence" } else { fence_label(*fence) })
+                    .map(|fence| if *fence == FenceMode::Off { "no fence" } else { fence_name(*fence) })
                     .collect(),
             ],
             lines: locks.iter().map(line).collect(),

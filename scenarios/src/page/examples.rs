@@ -3,8 +3,6 @@
 //! The first choice is the lock's simplest failure. A lock that never failed gets its known counterexample, so that
 //! it does not look safe, or else its run with the worst availability.
 
-use std::cmp::Reverse;
-
 use fencepost_checker::analyse;
 use fencepost_input::shell::Program;
 use fencepost_reports::numbers::counted;
@@ -12,15 +10,16 @@ use fencepost_reports::signal::Signal;
 
 use super::exhibit::{Exhibit, Run, outcome};
 use super::pair::{Pair, Simulation};
-use super::shrink::Case;
-use crate::definition::expectation::{Count, Measure};
-use crate::definition::fence_names::fence_label;
+use crate::definition::expectation::Count;
+use crate::definition::fence_names::fence_name;
+use crate::example::shrink::Case;
+use crate::example::{Shows, first_seed_with, most_telling};
 use crate::file::builtin;
 use crate::file::change::Change;
 use crate::output::command_line;
 use crate::story::Story;
 use crate::verdict::{LockVerdict, Standing, Verdicts};
-use crate::{Example, Results, Row, RowResult, Scenario};
+use crate::{Example, Results, Row, Scenario};
 
 /// The runs shown for one lock.
 pub(super) struct Illustration {
@@ -43,16 +42,23 @@ pub(super) fn illustrate(
     if scenario.measurement().is_some() {
         return recorded(scenario, lock, results.first_seed, program);
     }
-    let (case, origin) = match first_failure(lock) {
-        Some((row, seed)) => {
-            let case = Case::new(scenario, row, seed).shrunk();
+    let (row, seed, shows) = telling_run(lock, results.first_seed);
+    let case = Case::new(scenario, row, seed);
+    let without_failure = |which| {
+        let origin = format!("No run had a double holder or wrong data. This is the {which}.");
+        known_counterexample(scenario, verdicts, lock).unwrap_or_else(|| (case.clone(), origin))
+    };
+    let (case, origin) = match shows {
+        Some(Shows::WrongData | Shows::DoubleHolder) => {
+            let case = case.shrunk();
             let config = case.config();
             let (clients, jobs) =
                 (counted(config.clients.into(), "client"), counted(config.jobs.into(), "job"));
             (case, format!("The simplest failing run found: {clients} with {jobs} each."))
         }
-        None => known_counterexample(scenario, verdicts, lock)
-            .unwrap_or_else(|| slowest(scenario, lock, results.first_seed)),
+        Some(Shows::Violation) => without_failure("first run with a stall or a broken guarantee"),
+        Some(Shows::Outage(_)) => without_failure("run with the longest outage"),
+        None => without_failure("first run"),
     };
     let is_credible = |change: &Change| !verdicts.refutes(case.row, change);
     // A fence protects the data. If it removes a double holder, that is chance.
@@ -66,16 +72,10 @@ pub(super) fn illustrate(
     Some(Illustration { origin, pair })
 }
 
-/// Returns the first run with wrong data, or else with a double holder.
-fn first_failure(lock: &LockVerdict<'_>) -> Option<(Row, u64)> {
-    let first = |seed_of: fn(&RowResult) -> Option<u64>| {
-        lock.rows.iter().find_map(|result| Some((result.row, seed_of(result)?)))
-    };
-    first(RowResult::first_harmed_seed).or_else(|| first(first_double_holder_seed))
-}
-
-fn first_double_holder_seed(result: &RowResult) -> Option<u64> {
-    result.tally(Count::DoubleHolders).first.map(|example| example.seed)
+/// Returns a lock's most telling run and what it shows, or else its first run.
+fn telling_run(lock: &LockVerdict<'_>, first_seed: u64) -> (Row, u64, Option<Shows>) {
+    let first = (lock.rows[0].row, first_seed, None);
+    most_telling(&lock.rows).map_or(first, |run| (run.result.row, run.seed, Some(run.shows)))
 }
 
 /// Runs the experiment in which, according to the scenario, a clean lock fails. Returns its worst run, shrunk, and
@@ -110,31 +110,6 @@ fn known_counterexample(
     Some((Case { example: Example::of(seed), ..case }.shrunk(), origin))
 }
 
-/// Returns a run with a stall or another violation, or else the one with the longest outage.
-fn slowest(scenario: &Scenario, lock: &LockVerdict<'_>, first_seed: u64) -> (Case, String) {
-    let violating = || {
-        let stalled = lock.rows.iter().filter(|result| result.liveness_failures > 0);
-        stalled.chain(&lock.rows).find_map(|result| Some((result.row, result.first_example_seed()?)))
-    };
-    let longest_outage = || {
-        let outages =
-            lock.rows.iter().filter_map(|result| Some((result.row, result.measure(Measure::OutageMaxMs)?)));
-        let (row, outage) = outages.min_by_key(|(_, outage)| Reverse(outage.value))?;
-        Some((row, outage.example?.seed))
-    };
-    let (row, seed, which) = if let Some((row, seed)) = violating() {
-        (row, seed, "first run with a stall or a broken guarantee")
-    } else if let Some((row, seed)) = longest_outage() {
-        (row, seed, "run with the longest outage")
-    } else {
-        (lock.rows[0].row, first_seed, "first run")
-    };
-    (
-        Case::new(scenario, row, seed),
-        format!("No run had a double holder or wrong data. This is the {which}."),
-    )
-}
-
 /// Shows a lock's worst run on real servers and, if its data is wrong, one in which a fence held.
 fn recorded(
     scenario: &Scenario,
@@ -156,14 +131,13 @@ fn recorded(
             command,
         ))
     };
-    let (slowest, _) = slowest(scenario, lock, first_seed);
-    let worst = first_failure(lock).unwrap_or((slowest.row, slowest.example.seed));
-    let mut pair = Pair::single(exhibit(worst, 'a')?);
+    let (row, seed, _) = telling_run(lock, first_seed);
+    let mut pair = Pair::single(exhibit((row, seed), 'a')?);
     let mut held = lock.rows.iter().filter(|result| lock.has_wrong_data() && lock.supports(result.row.fence));
     pair.second = held.find_map(|result| {
         // Only a run with two holders has put the fence to the test.
-        let mut fenced = exhibit((result.row, first_double_holder_seed(result)?), 'b')?;
-        fenced.title = format!("Another run, with --fence {}", fence_label(result.row.fence));
+        let mut fenced = exhibit((result.row, first_seed_with(Count::DoubleHolders, result)?), 'b')?;
+        fenced.title = format!("Another run, with --fence {}", fence_name(result.row.fence));
         fenced.stage.outcome.signal = Signal::Pass;
         Some(fenced)
     });

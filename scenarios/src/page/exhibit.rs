@@ -13,7 +13,7 @@ use super::failure_rates::Moment;
 use super::stage::{History, Stage};
 use super::steps::{Step, steps};
 use crate::Row;
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::story::Story;
 use crate::story::cluster::Cluster;
 use crate::sweep::phase;
@@ -61,7 +61,7 @@ pub struct Run<'a> {
 impl<'a> Run<'a> {
     pub(super) fn new(row: Row, seed: u64, output: &'a RunOutput, analysis: &'a Analysis) -> Self {
         let RunOutput { header, entries, .. } = output;
-        Run { lock: row.lock.name, fence: fence_label(row.fence), seed, header, entries, analysis }
+        Run { lock: row.lock.name, fence: fence_name(row.fence), seed, header, entries, analysis }
     }
 
     pub(super) fn history(&self) -> History<'a> {
@@ -88,7 +88,7 @@ impl Exhibit {
             stage,
             is_cluster_omitted: false,
             cause: story.blame.clone(),
-            advice: story.advice().map(|advice| advice.text.clone()),
+            advice: story.advice().map(str::to_owned),
             steps: steps(story, header, entries, id),
             ending: story.ending().first().map(|section| section.paragraphs.clone()).unwrap_or_default(),
             command,

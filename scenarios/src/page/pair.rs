@@ -16,10 +16,9 @@ use fencepost_reports::signal::Signal;
 use fencepost_reports::verdict::Verdict;
 
 use super::exhibit::{Exhibit, Run, outcome};
-use super::shrink::Case;
 use super::{failure_rates, messages};
 use crate::advice::remedy;
-use crate::definition::fence_names::labelled;
+use crate::example::shrink::Case;
 use crate::execution::runner;
 use crate::file::change::Change;
 use crate::output::command_line;
@@ -189,7 +188,7 @@ impl<'a> Simulation<'a> {
             (goal != Some(Goal::Progress)).then(|| fixed.extended(self.run().history().window(&self.story)));
         let pair = Pair::single(self.exhibit(window, &format!("{id}-a"), program));
         let mut second = fixed.exhibit(window, &format!("{id}-b"), program);
-        second.title = format!("Same run with {}", labelled(&fix));
+        second.title = format!("Same run with {fix}");
         if fixed.lack_of_progress().is_none() {
             second.stage.outcome.signal = Signal::Pass;
         }

@@ -1,5 +1,6 @@
 //! The report on a scenario: the decision, the chart, an example for each lock, and then the details.
 
+use fencepost_input::distinct::distinct;
 use fencepost_input::shell::Program;
 use fencepost_reports::document::{Block, Section};
 use fencepost_reports::numbers::counted;
@@ -9,14 +10,16 @@ use fencepost_reports::signal::{Label, Signal};
 use super::comparison::Comparison;
 use super::examples::{Illustration, illustrate};
 use super::pair::Simulation;
-use super::rows;
-use super::shrink::Case;
-use crate::definition::fence_names::labelled;
+use crate::RowResult;
+use crate::example::shrink::Case;
 use crate::output::command_line;
 use crate::screen::conclusion::decision::Decision;
+use crate::screen::conclusion::takeaways;
 use crate::screen::conclusion::{CleanNote, clean_notes, inconclusive, standing, warnings};
 use crate::screen::grouping::workloads;
 use crate::screen::injected::injected;
+use crate::screen::rows;
+use crate::screen::summary::{self, prediction};
 use crate::verdict::{LockVerdict, Verdicts};
 use crate::{Example, Results, Row, Scenario};
 
@@ -73,7 +76,7 @@ pub(crate) fn page_with(
         && headline.signal <= Signal::Warn
         && Decision::new(locks).advice().is_none()
     {
-        headline.notes.insert(0, format!("Try {} next: it fixed the one run below.", labelled(fix)));
+        headline.notes.insert(0, format!("Try {fix} next: it fixed the one run below."));
     }
 
     let faults = [injected(scenario, results), warnings(results, &verdicts)].concat();
@@ -96,7 +99,9 @@ pub(crate) fn page_with(
         },
     ];
     blocks.splice(..0, opening);
-    blocks.extend(measurement.and_then(|measurement| rows::beside_model(&measurement.comparisons)));
+    let prediction = measurement.map(|measurement| prediction::table(&measurement.comparisons));
+    let prediction = prediction.filter(|blocks| !blocks.is_empty());
+    blocks.extend(prediction.map(|blocks| Block::section("Real servers and the model", blocks)));
     blocks.push(appendix(scenario, results, &all, program));
     let caveat = "The locks are models, not the products: docs/which-lock.md lists what they omit.";
     let title = headline.title.clone();
@@ -126,23 +131,25 @@ fn appendix(
     workloads: &[Vec<LockVerdict<'_>>],
     program: &Program,
 ) -> Block {
-    let mut about = Vec::from_iter(scenario.description().lines().map(Block::text));
-    about.extend(rows::settings(scenario, results).into_iter().map(Block::Note));
+    let mut about = summary::about(scenario, results);
     about.push(Block::Command(match scenario.measurement() {
         Some(_) => command_line::scenario(program, scenario),
         None => command_line::report(program, scenario, results),
     }));
     let mut blocks = vec![Block::details("The scenario", "", about)];
     for locks in workloads.iter().skip(1) {
-        let decision = Decision::new(locks);
-        let conclusion = Block::text(format!("{} {}", decision.answer(), decision.reason()));
+        let conclusion =
+            Block::text(format!("{} {}", Decision::new(locks).answer(), takeaways(locks).join(" ")));
         let chart = Block::Figure(Comparison::new(locks).to_string());
         blocks.push(Block::details(format!("The {} workload", workload(locks)), "", vec![conclusion, chart]));
     }
-    let unit = Block::Note("Runs with each anomaly, and the 95 % interval of that rate.".to_owned());
-    let table = rows::table(workloads.iter().flatten());
-    blocks.push(Block::details("All results, with confidence intervals", "", vec![unit, table]));
-    let replays = Vec::from_iter(rows::replays(scenario, results, program).into_iter().map(Block::Command));
+    let rows = summary::every_row(scenario, results, rows::WIDE);
+    blocks.push(Block::details("All results, with confidence intervals", "", rows));
+    let replay = |result: &RowResult| {
+        Some(command_line::replay(program, scenario, result.row, Example::of(result.first_example_seed()?)))
+    };
+    let replays =
+        Vec::from_iter(distinct(results.rows.iter().filter_map(replay)).into_iter().map(Block::Command));
     blocks.extend((!replays.is_empty()).then(|| Block::details("Replay commands", "", replays)));
     let terms = TERMS.iter().map(|(term, meaning)| (*term, vec![(*meaning).to_owned()]));
     blocks.push(Block::details("Terms", "", vec![Block::Terms(terms.collect())]));
@@ -225,7 +232,7 @@ fn headline(
         question: decision.question(),
         signal: decision.signal(),
         answer: decision.answer(),
-        reason: decision.reason(),
+        reason: takeaways(locks).join(" "),
         notes,
     }
 }

@@ -5,7 +5,7 @@ use fencepost_reports::numbers::{grouped, share_between};
 use fencepost_reports::render::terminal::render;
 
 use crate::definition::expectation::Count;
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::definition::parameters::Origin;
 use crate::screen::grouping::workloads;
 use crate::screen::rows;
@@ -46,7 +46,7 @@ fn shares(results: &Results) -> Block {
     let is_only_workload = workloads(results).len() == 1;
     let name = |row: &RowResult| {
         let workload = if is_only_workload { String::new() } else { format!(", {}", row.row.workload.name) };
-        format!("{}, fence {}{workload}", row.row.lock.name, fence_label(row.row.fence))
+        format!("{}, fence {}{workload}", row.row.lock.name, fence_name(row.row.fence))
     };
     let cells = |row: &RowResult| {
         let share = share_between(row.anomalies.part, row.anomalies.whole, row.anomalies.interval());

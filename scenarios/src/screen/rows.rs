@@ -8,19 +8,19 @@ use fencepost_reports::signal::Label;
 
 use crate::RowResult;
 use crate::definition::expectation::Count;
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::screen::claim::label;
 use crate::screen::notes::Notes;
 use crate::screen::unit::Unit;
 use crate::verdict::{Basis, Verdicts};
 
 /// Minimum terminal width for the stale-write columns.
-const WIDE: usize = 112;
+pub(crate) const WIDE: usize = 112;
 /// The position at which the stale-write columns are inserted, between the anomalies and the verdict.
 const STALE_COLUMN: usize = 3;
 
 /// Returns the table of one workload, grouped by lock.
-pub(crate) fn table(
+pub(super) fn table(
     workload: &WorkloadInfo,
     rows: &[&RowResult],
     verdicts: &Verdicts<'_>,
@@ -54,7 +54,7 @@ pub(crate) fn table(
 fn cells(row: &RowResult, basis: Basis, harm: Count, notes: &Notes, stale: Option<Unit>) -> Vec<Label> {
     let Label { text, signal } = label(basis);
     let mut cells = vec![
-        fence_label(row.row.fence).into(),
+        fence_name(row.row.fence).into(),
         seeds_with(row, Count::DoubleHolders).into(),
         worst_cell(row, harm).into(),
         Label::new(text + &notes.marks(row, basis), signal),
@@ -100,7 +100,7 @@ pub(crate) fn written_back(row: &RowResult) -> Option<String> {
             "destroyed ({}, fence {}): a confirmed update was overwritten in {} seeds. In {} of them the \
              final ledger is correct because another stale write happened to restore it",
             row.row.lock.name,
-            fence_label(row.row.fence),
+            fence_name(row.row.fence),
             grouped(destroyed),
             grouped(destroyed - lost),
         )

@@ -1,10 +1,10 @@
-//! The tabular output of `fencepost scenario` in three lengths: [`answer`] for `--quiet`, [`overview`](fn@overview) for
-//! `--all` and [`summary`] for `--verbose`. The default screen, which tells the story of one run, is in `brief`.
+//! The result of `fencepost scenario` as one document, at each level of [`Detail`]. The HTML report has the same
+//! sections. The default screen, which tells the story of one run, is in `brief`.
 
 mod grid;
 pub(crate) mod judged;
 mod overview;
-mod prediction;
+pub(crate) mod prediction;
 mod setting;
 mod verdicts;
 
@@ -16,7 +16,7 @@ use fencepost_reports::document::Block;
 use fencepost_reports::numbers::{counted, grouped, long_time};
 use fencepost_reports::render::terminal;
 
-use crate::definition::expectation::Measure;
+use crate::example::{Choice, Shows, most_telling};
 use crate::output::command_line;
 use crate::screen::conclusion::availability::has_notable_outage;
 use crate::screen::grouping::workloads;
@@ -51,52 +51,57 @@ impl View<'_> {
     }
 }
 
-/// Renders the `--verbose` summary: the overview, then every row with its confidence intervals.
-pub fn summary(scenario: &Scenario, results: &Results, judgement: Judgement<'_>, view: View<'_>) -> String {
-    with_overview(scenario, results, view, || {
-        let verdicts = Verdicts::of(scenario, results);
-        let notes = Notes::of(&results.rows, &verdicts);
-        let mut sections = [vec![setting::story(scenario)], setting::setups(scenario, results)].concat();
-        for workload in workloads(results) {
-            sections.push(workload_table(workload, results, &verdicts, &notes, view));
-        }
-        sections.extend([
-            Block::lines(notes.lines().chain(results.rows.iter().filter_map(rows::written_back))),
-            verdicts::verdicts(scenario, results, &verdicts),
-            judged::judged(scenario, results, judgement, view.program),
-        ]);
-        [joined(sections), closing(scenario, results, view)].concat()
-    })
+/// The length of a summary. Each starts with what was injected, the overview's tables and the conclusions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Detail {
+    /// `--quiet`: then only the failed checks and the inconclusive rows.
+    Quiet,
+    /// `--all`: then the outcome and the next steps, within one screen.
+    All,
+    /// `--verbose`: then the scenario's settings, and every row with its confidence intervals.
+    Verbose,
 }
 
-/// Renders the `--quiet` summary: the results, failed checks and inconclusive rows.
-pub fn answer(scenario: &Scenario, results: &Results, judgement: Judgement<'_>, view: View<'_>) -> String {
-    with_overview(scenario, results, view, || {
-        let interrupted = Block::lines(results.interrupted.then_some(judged::INTERRUPTED));
-        joined(vec![judged::alarms(scenario, results, judgement, view.program), interrupted])
-    })
-}
-
-/// Renders the `--all` summary, which fits one screen.
-pub fn overview(scenario: &Scenario, results: &Results, judgement: Judgement<'_>, view: View<'_>) -> String {
-    with_overview(scenario, results, view, || {
-        let outcome = judged::judged(scenario, results, judgement, view.program);
-        [outcome, overview::next_steps(scenario, results, view.program)].concat()
-    })
-}
-
-/// Renders the sections that every summary starts with, followed by `rest`.
-fn with_overview(
+/// Renders the summary of a scenario's results for the terminal.
+pub fn summary(
     scenario: &Scenario,
     results: &Results,
+    judgement: Judgement<'_>,
     view: View<'_>,
-    rest: impl FnOnce() -> Vec<Block>,
+    detail: Detail,
 ) -> String {
     if results.interrupted && results.runs() == 0 {
         let text = format!("{}: interrupted before any seed finished in all rows: no results", scenario.name);
         return view.render(&[Block::line(text)]);
     }
-    view.render(&[joined(overview::sections(scenario, results, view)), rest()].concat())
+    let outcome = || judged(scenario, results, judgement, view.program);
+    let rest = match detail {
+        Detail::Quiet => {
+            let interrupted = Block::lines(results.interrupted.then_some(judged::INTERRUPTED));
+            joined(vec![alarms(scenario, results, judgement, view.program), interrupted])
+        }
+        Detail::All => [outcome(), overview::next_steps(scenario, results, view.program)].concat(),
+        Detail::Verbose => {
+            let (about, rows) = (about(scenario, results), every_row(scenario, results, view.width));
+            [about, rows, joined(vec![outcome()]), closing(scenario, results, view)].concat()
+        }
+    };
+    view.render(&[joined(overview::sections(scenario, results, view)), rest].concat())
+}
+
+/// Returns the scenario's description, and the parameters and faults of each lock.
+pub(crate) fn about(scenario: &Scenario, results: &Results) -> Vec<Block> {
+    joined([vec![setting::story(scenario)], setting::setups(scenario, results)].concat())
+}
+
+/// Returns each workload's table for this many columns of text, and then the verdict on each lock.
+pub(crate) fn every_row(scenario: &Scenario, results: &Results, width: usize) -> Vec<Block> {
+    let verdicts = Verdicts::of(scenario, results);
+    let notes = Notes::of(&results.rows, &verdicts);
+    let table = |workload| workload_table(workload, results, &verdicts, &notes, width);
+    let footnotes = Block::lines(notes.lines().chain(results.rows.iter().filter_map(rows::written_back)));
+    let tables = workloads(results).into_iter().map(table);
+    joined(tables.chain([footnotes, verdicts::verdicts(scenario, results, &verdicts)]).collect())
 }
 
 /// Puts a gap after each section that has any blocks.
@@ -114,14 +119,14 @@ fn workload_table(
     results: &Results,
     verdicts: &Verdicts<'_>,
     notes: &Notes,
-    view: View<'_>,
+    width: usize,
 ) -> Vec<Block> {
     let rows: Vec<&RowResult> = of_workload(results, workload).collect();
     vec![
         Block::Title(format!("{}: {}", workload.name, workload.summary)),
         Block::Note("Runs with each anomaly (one run per seed), with 95 % confidence intervals:".to_owned()),
         Block::Gap,
-        rows::table(workload, &rows, verdicts, notes, view.width),
+        rows::table(workload, &rows, verdicts, notes, width),
     ]
 }
 
@@ -174,8 +179,8 @@ fn closing(scenario: &Scenario, results: &Results, view: View<'_>) -> Vec<Block>
 
 /// Returns the runs that are worth a replay, each as its row and seed.
 ///
-/// Those are one run per failing fence of the first lock with wrong data. If no data anomaly occurred, it is the first
-/// run with any violation, or else the one with the longest notable outage.
+/// Those are one run per failing fence of the first lock with wrong data. If no data anomaly occurred, it is the most
+/// telling run, unless that has only an ordinary outage.
 fn examples(results: &Results) -> Vec<(&RowResult, u64)> {
     let mut examples: Vec<(&RowResult, u64)> = Vec::new();
     for result in &results.rows {
@@ -187,17 +192,12 @@ fn examples(results: &Results) -> Vec<(&RowResult, u64)> {
         }
     }
     if examples.is_empty() {
-        let first_violation = results.rows.iter().find_map(|row| Some((row, row.first_example_seed()?)));
-        examples.extend(first_violation.or_else(|| longest_outage_run(results)));
+        let is_notable = |run: &Choice<'_>| match run.shows {
+            Shows::Outage(ms) => ms >= REPLAYED_OUTAGE_MIN_MS && has_notable_outage(run.result),
+            _ => true,
+        };
+        let telling = most_telling(&Vec::from_iter(&results.rows)).filter(is_notable);
+        examples.extend(telling.map(|run| (run.result, run.seed)));
     }
     examples
-}
-
-/// Returns the row and seed of the longest notable outage. The first row wins a tie.
-fn longest_outage_run(results: &Results) -> Option<(&RowResult, u64)> {
-    let notable = results.rows.iter().filter(|row| has_notable_outage(row));
-    let outages = notable.filter_map(|row| Some((row, row.measure(Measure::OutageMaxMs)?)));
-    let long_enough = outages.filter(|(_, outage)| outage.value >= REPLAYED_OUTAGE_MIN_MS);
-    let (row, longest) = long_enough.rev().max_by_key(|(_, outage)| outage.value)?;
-    Some((row, longest.example?.seed))
 }

@@ -4,9 +4,10 @@ use fencepost_input::shell::Program;
 use fencepost_reports::document::{Problem, TestStatus};
 
 use crate::definition::expectation::Property;
+use crate::definition::fence_names::fence_name;
 use crate::output::command_line;
 use crate::verdict::judge::Failure;
-use crate::{RowResult, Scenario, fence_name};
+use crate::{RowResult, Scenario};
 
 /// Formats a name such as `redis, fence off, ledger`.
 pub fn case_name(row: &RowResult) -> String {

@@ -3,81 +3,14 @@
 //! A [`Remedy`] has *candidates*, which may address the cause, and *fixes*: the candidates with which the same seed
 //! was run again and no longer failed.
 
-use fencepost_checker::history::FenceMode;
-use fencepost_models::catalogue::{RESTARTS, RETRIES};
 use fencepost_reports::wording::{count, enumeration};
 
 use super::Section;
 use super::stall::wait;
 use crate::advice::remedy::Remedy;
-use crate::definition::fence_names::{fence_label, labelled};
 use crate::file::change::Change;
 use crate::verdict::Case;
 use crate::verdict::trial::{Baseline, Goal};
-
-/// A suggested fix for one finding.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Advice {
-    /// The explanation, without the flags.
-    pub text: String,
-    /// Alternative flags. They are only candidates unless the story is [`tested`](super::Story::tested).
-    /// [`Story::fixes`](super::Story::fixes) also has the changes that no [`Flag`] expresses.
-    pub flags: Vec<Flag>,
-}
-
-/// A command-line flag that modifies a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Flag {
-    /// `--fence MODE`.
-    Fence(FenceMode),
-    /// `--lock NAME`.
-    Lock(&'static str),
-    /// `--set restart=POLICY`.
-    Restart(&'static str),
-    /// `--set retry_writes=POLICY`.
-    RetryWrites(&'static str),
-    /// `--set lock_at_least=TIME`, in milliseconds.
-    LockAtLeast(u64),
-}
-
-impl Flag {
-    /// Formats the flag for the command line.
-    pub fn text(self) -> String {
-        match self {
-            Flag::Fence(mode) => format!("--fence {}", fence_label(mode)),
-            Flag::Lock(name) => format!("--lock {name}"),
-            Flag::Restart(policy) => format!("--set restart={policy}"),
-            Flag::RetryWrites(policy) => format!("--set retry_writes={policy}"),
-            Flag::LockAtLeast(ms) => format!("--set lock_at_least={ms}ms"),
-        }
-    }
-
-    /// Returns the flag that expresses a change, if there is one.
-    fn of(change: &Change) -> Option<Flag> {
-        Some(match change {
-            Change::Fence(mode) => Flag::Fence(*mode),
-            Change::Lock(lock) => Flag::Lock(lock.name),
-            // A flag needs the policy's static name, which only the catalogue has.
-            Change::Set("restart", policy) => {
-                Flag::Restart(RESTARTS.iter().map(|&(name, ..)| name).find(|name| name == policy)?)
-            }
-            Change::Set("retry_writes", policy) => {
-                Flag::RetryWrites(RETRIES.iter().map(|&(name, _)| name).find(|name| name == policy)?)
-            }
-            Change::Set("lock_at_least", time) => Flag::LockAtLeast(time.strip_suffix("ms")?.parse().ok()?),
-            _ => return None,
-        })
-    }
-}
-
-impl Advice {
-    /// Offers the fixes as flags, or every candidate if the history cannot be run again.
-    pub(super) fn new(case: &Case<'_>, remedy: &Remedy, text: String) -> Advice {
-        let changes =
-            remedy.candidates.iter().filter(|change| case.run.is_none() || remedy.fixes.contains(change));
-        Advice { text, flags: changes.filter_map(Flag::of).collect() }
-    }
-}
 
 /// Returns the closing section. A history alone cannot be run again, so its section names no change.
 pub(super) fn section(case: &Case<'_>, remedy: &Remedy, text: &str) -> Section {
@@ -93,7 +26,7 @@ pub(super) fn section(case: &Case<'_>, remedy: &Remedy, text: &str) -> Section {
 
 /// States what the runs with the fixes showed.
 fn evidence(case: &Case<'_>, run: Baseline<'_>, remedy: &Remedy) -> String {
-    let flag = |change: &Change| labelled(change).replace(' ', "\u{a0}");
+    let flag = |change: &Change| change.to_string().replace(' ', "\u{a0}");
     let flags_of = |fix: &Change| Vec::from_iter(fix.parts().iter().map(flag)).join(" ");
     let flags = Vec::from_iter(remedy.fixes.iter().map(flags_of));
     if remedy.stall.is_some() {

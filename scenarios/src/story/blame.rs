@@ -15,14 +15,14 @@ use super::narrator::Narrator;
 use super::plot::Plot;
 use super::{Section, outcome, stall};
 use crate::advice::remedy::Cause;
-use crate::failure::views::describe;
+use crate::failure::entries::ownership;
 use crate::screen::measured::Certainty;
 use crate::verdict::stall::disabled_node;
 
 /// The heading of the section.
 pub(crate) const TITLE: &str = "Blame";
 
-/// The verdict for [`Cause::PooledSession`].
+/// The verdict for a session that a pooler shares.
 const POOLED: &str = "The clients' use of a session lock through a connection pooler. The pooler passed the session that \
                       held the lock to another client, and a session can always take its own lock again.";
 
@@ -51,8 +51,10 @@ pub(super) fn section(
         }
         Some(finding) => {
             paragraphs.push(match cause {
-                Some(Cause::PooledSession) => POOLED.to_owned(),
-                Some(cause @ Cause::SharedOwner) => describe(cause).unwrap_or_default().to_owned(),
+                Some(cause) if cause.is(&ownership::POOLER) => POOLED.to_owned(),
+                Some(cause) if cause.is(&ownership::SHARED_IDENTITY) => {
+                    ownership::SHARED_IDENTITY.description.to_owned()
+                }
                 _ => qualified_verdict(plot, finding),
             });
             paragraphs.extend(also(finding, plot.cast.is_measured()));

@@ -18,11 +18,12 @@ use fencepost_reports::wording::{capitalised, span};
 
 use super::narrator::Narrator;
 use super::plot::Plot;
+use crate::advice::instruction;
 use crate::advice::remedy::{Cause, Remedy};
 use crate::design;
+use crate::failure::entries::{held, unobtained};
 use crate::failure::{Failure, views};
 use crate::file::change::Change;
-use crate::story::instruction;
 use crate::verdict::Lapse;
 
 /// Explains a remedy for `finding`, or for the stall if there is none. It names no flag.
@@ -67,7 +68,7 @@ fn stall_advice(plot: &Plot<'_>, remedy: &Remedy) -> String {
     });
     let mut sentences = helpful_settings(plot, remedy, timeouts.as_deref());
     let is_corrected = remedy.fixes.iter().any(|fix| matches!(fix, Change::Lock(_)));
-    if let Some(run) = plot.case.run.filter(|_| remedy.cause == Cause::Unavailable && is_corrected) {
+    if let Some(run) = plot.case.run.filter(|_| remedy.cause.is(&unobtained::UNAVAILABLE) && is_corrected) {
         sentences.insert(
             0,
             format!("Correct the client, which prolongs the outage: {}.", run.config.lock.summary),
@@ -75,12 +76,13 @@ fn stall_advice(plot: &Plot<'_>, remedy: &Remedy) -> String {
     }
     match remedy.cause {
         Cause::NotRenewed { .. } => return cure(plot, remedy.cause, "grant"),
-        Cause::OpenTransaction => {
+        cause if cause.is(&unobtained::STALLED_TRANSACTION) => {
             sentences = [cure(plot, remedy.cause, "grant")].into_iter().chain(timeouts).collect();
         }
         // For these causes, the general cure is given only if no tested change helped.
-        Cause::AwaitedExpiry | Cause::Unavailable | Cause::SilentPeer | Cause::IdleSession
-            if !sentences.is_empty() => {}
+        cause
+            if (cause.is_wait() || cause.is(&held::SILENT_PEER) || cause.is(&held::IDLE_SESSION))
+                && !sentences.is_empty() => {}
         cause => sentences.insert(0, cure(plot, cause, "grant")),
     }
     sentences.join(" ")
@@ -136,7 +138,7 @@ fn helpful_settings(plot: &Plot<'_>, remedy: &Remedy, timeouts: Option<&str>) ->
         sentences.extend(lock.and_then(|lock| instruction::cost(lock, name)).map(str::to_owned));
     }
     for &(name, value) in lock.map_or(&[][..], |lock| lock.profile().failover_remedies) {
-        if remedy.cause != Cause::MissingReplica && is_in_fix(name) {
+        if !remedy.cause.is(&unobtained::MISSING_REPLICA) && is_in_fix(name) {
             sentences.push(format!("{}.", capitalised(&instruction::setting(lock, name, value))));
         }
     }
@@ -155,10 +157,10 @@ fn cure(plot: &Plot<'_>, cause: Cause, item: &str) -> String {
              By the time it is LOST, another client may hold the lock."
                 .to_owned()
         }
-        Cause::OtherConnection if plot.case.run.is_none_or(|run| is_postgres(run.config.lock)) => {
+        _ if cause.is(&held::OTHER_CONNECTION) && plot.case.run.is_none_or(|run| is_postgres(run.config.lock)) => {
             format!("{cure} Or take a transaction-level lock (pg_advisory_xact_lock), which the commit releases.")
         }
-        Cause::OtherConnection => format!("{cure} Or take a row lock, which the commit releases."),
+        _ if cause.is(&held::OTHER_CONNECTION) => format!("{cure} Or take a row lock, which the commit releases."),
         _ => cure,
     }
 }

@@ -10,7 +10,7 @@ use fencepost_reports::numbers::counted;
 use fencepost_reports::signal::Signal;
 
 use crate::definition::expectation::Measure;
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::output::command_line;
 use crate::sweep::{Combination, Sweep};
 use crate::verdict::Phase;
@@ -82,7 +82,7 @@ impl<'a> Diagram<'a> {
     /// Returns one diagram for each row of the scenario. `results` has one element for each point that was run.
     pub fn all(sweep: &'a Sweep, results: &'a [Results]) -> Vec<Diagram<'a>> {
         let diagram = |(index, RowResult { row, seeds, .. }): (usize, &RowResult)| {
-            let (lock, fence, workload) = (row.lock.name, fence_label(row.fence), row.workload.name);
+            let (lock, fence, workload) = (row.lock.name, fence_name(row.fence), row.workload.name);
             let title = format!("{lock}, fence {fence}, {workload}, {} per cell", counted(*seeds, "seed"));
             let cells =
                 sweep.points.iter().zip(results).map(|(point, result)| Cell::new(point, &result.rows[index]));

@@ -12,7 +12,7 @@ use fencepost_reports::numbers::{counted, grouped, rate};
 use fencepost_reports::signal::{Label, Signal};
 
 use crate::definition::expectation::{Count, Measure};
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::screen::conclusion::availability;
 use crate::screen::rows;
 use crate::screen::summary::{View, failed_check};
@@ -121,7 +121,7 @@ fn curves(scenario: &Scenario, vary: &Vary, points: &[Point<'_>], view: View<'_>
 /// Returns the section of one row, which has at least one point.
 fn curve(key: &str, points: &[(&str, &RowResult)], width: usize) -> Block {
     let (_, RowResult { row, seeds, .. }) = points[0];
-    let (lock, fence, harm) = (row.lock.name, fence_label(row.fence), Count::harm_of(row.workload));
+    let (lock, fence, harm) = (row.lock.name, fence_name(row.fence), Count::harm_of(row.workload));
     let title = format!("{lock}, fence {fence}, {}, {} seeds each", row.workload.name, grouped(*seeds));
     let value_width = points.iter().map(|(value, _)| value.chars().count()).fold(key.len(), usize::max);
     let bar_width = width.saturating_sub(value_width + RATES_WIDTH).clamp(8, BAR_MAX);

@@ -8,7 +8,7 @@ use fencepost_reports::exit::Exit;
 use fencepost_reports::interval::Interval;
 
 use crate::definition::expectation::{Check, Comparison, Contract, Measure, Property, Relation, blame_holds};
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::definition::scenario::{Row, Scenario};
 use crate::execution::accepted::Accepted;
 use crate::execution::row::{Example, Reading, RowResult};
@@ -210,6 +210,6 @@ impl Failure {
     /// Formats the row: `redis, fence off, ledger`.
     pub fn row_name(&self) -> String {
         let Row { lock, fence, workload } = self.row;
-        format!("{}, fence {}, {}", lock.name, fence_label(fence), workload.name)
+        format!("{}, fence {}, {}", lock.name, fence_name(fence), workload.name)
     }
 }

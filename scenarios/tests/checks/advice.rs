@@ -6,7 +6,7 @@ use fencepost_models::harness::run::run;
 use fencepost_scenarios::execution::runner::{judge, run_seed};
 use fencepost_scenarios::file::builtin;
 use fencepost_scenarios::file::change::Change;
-use fencepost_scenarios::story::{Flag, Story};
+use fencepost_scenarios::story::Story;
 use fencepost_scenarios::verdict::trial::{Baseline, Goal, Outcome};
 use fencepost_scenarios::{Row, Scenario};
 
@@ -82,7 +82,7 @@ fn slow_advice_suits_every_lock_and_library() {
         "--set lease=18s",
         "--set deadline_check=before-write",
         "--set postgres_idle_timeout=0s",
-        "--fence cas",
+        "--fence version",
     ] {
         assert!(fixes.iter().any(|fix| fix == expected), "{expected} is not in {fixes:?}");
     }
@@ -128,9 +128,8 @@ fn a_clean_run_is_no_fix_if_its_fault_misses_or_its_work_is_unfinished() {
 fn a_duplicate_tick_suggests_a_minimum_hold_and_an_idempotency_key() {
     let scenario = builtin::find("tick-skew").unwrap().scenario().unwrap();
     let story = tested(&scenario, scenario.rows()[0], 0);
-    let flags = &story.advice().unwrap().flags;
-    assert!(
-        matches!(flags[..], [Flag::LockAtLeast(200..=500), Flag::Fence(FenceMode::Idempotency)]),
-        "{flags:?}"
-    );
+    let [Change::Set("lock_at_least", hold), Change::Fence(FenceMode::Idempotency)] = story.fixes() else {
+        panic!("{:?}", story.fixes())
+    };
+    assert!((200..=500).contains(&hold.trim_end_matches("ms").parse().unwrap()), "{hold}");
 }

@@ -31,6 +31,11 @@ fn respell(text: &str) -> String {
     text.split("\n[").map(respell_table).collect::<Vec<_>>().join("\n[")
 }
 
+/// Replaces the old spellings of fences.
+fn respell_fences(text: &str) -> String {
+    text.replace("\"read-write", "\"token").replace("\"cas\"", "\"version\"")
+}
+
 fn with_fault(keys: &str) -> String {
     format!("format = 1\ntitle = 't'\nstory = 's'\nlocks = 'redis'\nfaults = [{{ {keys} }}]\n")
 }
@@ -62,7 +67,10 @@ fn released_files_equal_their_respelled_forms() {
     for file in files {
         let (name, text) = file.split_once('\n').unwrap();
         assert_equivalent(name, text);
-        assert!(validator.is_valid(&toml::from_str::<serde_json::Value>(&respell(text)).unwrap()), "{name}");
+        let current = respell_fences(&respell(text));
+        assert!(validator.is_valid(&toml::from_str::<serde_json::Value>(&current).unwrap()), "{name}");
+        let rows = |text| Scenario::parse(name, name, text).unwrap().rows();
+        assert_eq!(rows(text), rows(&current), "{name}");
     }
 }
 

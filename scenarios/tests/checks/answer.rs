@@ -6,7 +6,7 @@ use fencepost_reports::verdict::Verdict;
 use fencepost_scenarios::definition::selection::Selection;
 use fencepost_scenarios::execution::runner::{Options, run_scenario};
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::screen::summary::{self, View};
+use fencepost_scenarios::screen::summary::{self, Detail, View};
 use fencepost_scenarios::{Results, Scenario};
 
 use crate::summary::{NOTHING, gc_pause, in_one_line, printed, row_result};
@@ -67,7 +67,7 @@ fn quiet_summary_reports_a_long_outage() {
     let results =
         run_scenario(&scenario, &Selection::all(&scenario).at_most(5), &Options::default(), &|| {}).unwrap();
     let view = View { width: 80, colour: false, took: None, program: &Program::cargo_run() };
-    let answer = in_one_line(&summary::answer(&scenario, &results, NOTHING, view));
+    let answer = in_one_line(&summary::summary(&scenario, &results, NOTHING, view, Detail::Quiet));
     assert!(
         answer.contains("Longest outage (median / max): postgres-for-update, postgres-advisory 2.2 h"),
         "{answer}"

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use fencepost_input::load::LoadError;
 use fencepost_models::client::lock::LockInfo;
+use fencepost_scenarios::Check;
+use fencepost_scenarios::definition::fence_names::fence_name;
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::{Check, fence_name};
 
 #[test]
 fn every_builtin_parses_and_has_enough_runs() {
@@ -93,8 +94,8 @@ fn load_errors_are_distinguished() {
     assert!(matches!(builtin::load("gc-pause.toml"), Err(LoadError::NotFound { .. })));
     assert!(matches!(builtin::load(&format!("{here}/broken")), Err(LoadError::Directory { .. })));
     assert!(matches!(
-        builtin::load(&file("latin.toml", b"title = \"caf\xe9\"")),
-        Err(LoadError::NotText { at: 12, .. })
+        builtin::load(&file("latin.toml", b"\ntitle = \"caf\xe9\"")),
+        Err(LoadError::NotText { line: 2, .. })
     ));
     assert!(matches!(
         builtin::load(&file("large.toml", &vec![b'#'; (1 << 20) + 1])),

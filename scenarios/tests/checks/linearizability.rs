@@ -29,12 +29,12 @@ fn the_lock_and_the_ledger_are_judged_separately_from_client_events_alone() {
         ("calm none off ledger", Illegal, Illegal),
         // The lease expires as specified.
         ("gc-pause redis off ledger", Ok, Illegal),
-        ("gc-pause redis read-write ledger", Ok, Ok),
+        ("gc-pause redis token ledger", Ok, Ok),
         ("slow-downstream redis-naive off invoice", Ok, Illegal),
         ("slow-downstream redis-naive idempotency invoice", Ok, Ok),
         // The lease expires early.
         ("clock-step redis off ledger", Illegal, Illegal),
-        ("clock-step redlock cas ledger", Illegal, Ok),
+        ("clock-step redlock version ledger", Illegal, Ok),
         // Tokens repeat.
         ("restored-backup redis off ledger", Illegal, Ok),
     ] {

@@ -27,7 +27,7 @@ fn slow_every_row_can_be_printed_alone_with_its_expectations() {
         let scenario = builtin.scenario().unwrap();
         assert_eq!(scenario.narrowed(&RowFilter::default()).unwrap(), builtin.source);
         for row in scenario.rows() {
-            let fence = fencepost_scenarios::fence_name(row.fence);
+            let fence = fencepost_scenarios::definition::fence_names::fence_name(row.fence);
             for fences in [&[fence][..], &[]] {
                 let read = narrowed(&scenario, &wanted(&[row.lock.name], fences, &[row.workload.name], None));
                 for own in read.rows() {
@@ -50,14 +50,14 @@ fn slow_every_row_can_be_printed_alone_with_its_expectations() {
 #[test]
 fn comments_stay_with_their_tables() {
     let scenario = builtin::load("gc-pause").unwrap();
-    let text = scenario.narrowed(&wanted(&["redis"], &["off", "read-write"], &["ledger"], None)).unwrap();
+    let text = scenario.narrowed(&wanted(&["redis"], &["off", "token"], &["ledger"], None)).unwrap();
     for kept in [
         "# Every lease-based lock is exposed",
         "jobs = 4                  # per client\n",
         "\nlocks = [\"redis\"]\nworkloads = [\"ledger\"]\n",
         "\nseeds = 300\n",
-        "fences = [\"off\", \"read-write\"]\n",
-        "# A read-write fence rejects it",
+        "fences = [\"off\", \"token\"]\n",
+        "# A token fence rejects it",
         "lock = [\"redis\"]\nblame = [\"holder\"]\n",
     ] {
         assert!(text.contains(kept), "{kept:?} is missing in\n{text}");
@@ -78,7 +78,7 @@ fn unlisted_rows_can_be_added() {
 }
 
 const FILE: &str = "format = 1\ntitle = \"t\"\ndescription = \"s\"\nlocks = [\"redis\"] # one\nworkloads = \"ledger\"\n\
-                    expect = [{ lock = \"redis\", lost_debits = 0 }, { fence = \"cas\", double_debits = 0 }]\n";
+                    expect = [{ lock = \"redis\", lost_debits = 0 }, { fence = \"version\", double_debits = 0 }]\n";
 
 #[test]
 fn every_toml_layout_can_be_narrowed() {
@@ -87,12 +87,12 @@ fn every_toml_layout_can_be_narrowed() {
         ("workloads = \"ledger\"\n", ""),
         (
             "workloads = \"ledger\"\n",
-            "fences = [\n  \"off\", # none\n  \"cas\",\n]\nseeds.default = 5\nseeds.redis = 9\n",
+            "fences = [\n  \"off\", # none\n  \"version\",\n]\nseeds.default = 5\nseeds.redis = 9\n",
         ),
         ("expect = ", "seeds = { default = 5, redis = 9 }\nexpect = "),
     ] {
         let scenario = Scenario::parse("t", "t.toml", &FILE.replace(from, to)).unwrap();
-        for fences in [&["off"][..], &["cas"], &[]] {
+        for fences in [&["off"][..], &["version"], &[]] {
             for locks in [&["redis"][..], &["redis-unchecked", "redis"], &[]] {
                 for seeds in [None, Some(4)] {
                     narrowed(&scenario, &wanted(locks, fences, &["ledger"], seeds));
@@ -101,9 +101,9 @@ fn every_toml_layout_can_be_narrowed() {
         }
     }
     let sections = FILE.split("expect").next().unwrap().to_owned()
-        + "[seeds]\ndefault = 5\nredis = 9\n\n[[expect]]\nfence = [\"off\", \"cas\"]\nlost_debits = 0\n";
+        + "[seeds]\ndefault = 5\nredis = 9\n\n[[expect]]\nfence = [\"off\", \"version\"]\nlost_debits = 0\n";
     let scenario = Scenario::parse("t", "t.toml", &sections).unwrap();
-    let read = narrowed(&scenario, &wanted(&[], &["cas"], &[], None));
+    let read = narrowed(&scenario, &wanted(&[], &["version"], &[], None));
     assert_eq!(read.expectations.len(), 1);
     narrowed(&scenario, &wanted(&["redis-unchecked"], &[], &[], None));
 }

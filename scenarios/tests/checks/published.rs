@@ -1,9 +1,10 @@
 //! Reproductions of published experiments: the anomaly appears, and the documented fix works.
 
+use fencepost_scenarios::definition::fence_names::fence_name;
 use fencepost_scenarios::definition::selection::Selection;
 use fencepost_scenarios::execution::runner::{Options, run_scenario};
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::{Scenario, Share, fence_name};
+use fencepost_scenarios::{Scenario, Share};
 
 const SEEDS: u64 = 12;
 
@@ -74,6 +75,6 @@ fn nothing_is_lost_while_every_lease_is_kept_alive() {
 #[test]
 fn a_fence_on_reads_and_writes_loses_nothing() {
     let scenario = jepsen("pause=0s etcd_without_keepalive=5");
-    let fenced = lost(&scenario, "etcd-jepsen-3.4.3", "read-write");
+    let fenced = lost(&scenario, "etcd-jepsen-3.4.3", "token");
     assert!(fenced.part == 0 && fenced.whole > 100, "{fenced:?}");
 }

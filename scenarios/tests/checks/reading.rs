@@ -7,9 +7,10 @@ use fencepost_scenarios::definition::expectation::{
     Comparison, Contract, Count, Party, Property, Relation, blame_holds,
 };
 use fencepost_scenarios::definition::fault::drawn;
+use fencepost_scenarios::definition::fence_names::fence_name;
 use fencepost_scenarios::definition::parameters::{KNOWN, KnownParameter};
 use fencepost_scenarios::file::builtin;
-use fencepost_scenarios::{Check, Number, Scenario, applies, fence_name};
+use fencepost_scenarios::{Check, Number, Scenario, applies};
 use fencepost_sim::fault::{Fault, FaultKind, PauseCause, Target, Trigger};
 use proptest::prelude::*;
 
@@ -70,11 +71,11 @@ fn parameters_are_listed_and_serialised_in_the_order_of_the_file() {
 #[test]
 fn locks_and_workloads_come_as_in_the_file_and_fences_as_in_their_table() {
     let scenario =
-        parsed("workloads = [\"invoice\", \"ledger\"]\nfences = [\"idempotency\", \"cas\", \"off\"]\n");
+        parsed("workloads = [\"invoice\", \"ledger\"]\nfences = [\"idempotency\", \"version\", \"off\"]\n");
     let rows = scenario.rows();
     let names = rows.iter().map(|row| [row.lock.name, row.workload.name, fence_name(row.fence)].join(" "));
     let of = |lock: &str| {
-        ["invoice off", "invoice cas", "invoice idempotency", "ledger off", "ledger cas"]
+        ["invoice off", "invoice version", "invoice idempotency", "ledger off", "ledger version"]
             .map(|row| format!("{lock} {row}"))
     };
     assert_eq!(names.collect::<Vec<_>>(), [of("redis"), of("none")].concat());
@@ -227,7 +228,7 @@ fn a_number_keeps_the_name_of_its_parameter() {
 #[test]
 fn expectations_keep_the_order_of_the_file() {
     let scenario = parsed(
-        "[[expect]]\nfence = [\"off\", \"cas\"]\nworkload = [\"ledger\", \"invoice\"]\nlost_debits = \">=3\"\nblame = [\"holder\", \"client\"]\n\
+        "[[expect]]\nfence = [\"off\", \"version\"]\nworkload = [\"ledger\", \"invoice\"]\nlost_debits = \">=3\"\nblame = [\"holder\", \"client\"]\n\
          contract = \"broken\"\ndouble_holders = \" < 10 \"\nconflicts = \"=0\"\nstuck_ms = \"<=5\"\n",
     );
     let [expectation] = scenario.expectations.as_slice() else { panic!("one is there") };

@@ -154,7 +154,7 @@ fn a_fault_after_all_work_is_inconclusive_unless_it_repeats_one_or_tests_durabil
         (kill("redis", "2s") + &kill("redis", "9min"), Exit::AsExpected),
         (kill("ledger", "9min"), Exit::AsExpected),
     ] {
-        let text = format!("{HEAD}workloads = 'ledger'\nfences = 'cas'\nseeds = 3\n{faults}");
+        let text = format!("{HEAD}workloads = 'ledger'\nfences = 'version'\nseeds = 3\n{faults}");
         assert_eq!(
             judge::exit(&run_all(&Scenario::parse("x", "x.toml", &text).unwrap()), &[]),
             exit,

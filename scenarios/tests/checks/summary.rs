@@ -6,7 +6,7 @@ use fencepost_reports::exit::Exit;
 use fencepost_scenarios::execution::runner::{run_and_cross_check, run_seed};
 use fencepost_scenarios::file::builtin;
 use fencepost_scenarios::screen::published::published;
-use fencepost_scenarios::screen::summary::{self, Judgement, View};
+use fencepost_scenarios::screen::summary::{self, Detail, Judgement, View};
 use fencepost_scenarios::verdict::judge;
 use fencepost_scenarios::verdict::requirement::Requirement;
 use fencepost_scenarios::{Results, Row, RowResult, Scenario, SeedResult, Share};
@@ -39,7 +39,7 @@ pub(crate) fn gc_pause() -> Scenario {
 
 pub(crate) fn printed(scenario: &Scenario, results: &Results, judgement: Judgement<'_>) -> String {
     let view = View { width: 80, colour: false, took: None, program: &Program::cargo_run() };
-    summary::summary(scenario, results, judgement, view)
+    summary::summary(scenario, results, judgement, view, Detail::Verbose)
 }
 
 /// Returns the first replay command after the line that starts with `beginning`.
@@ -179,7 +179,7 @@ fn a_lease_longer_than_the_run_is_not_a_liveness_failure() {
 /// All clients wait for a partitioned server, then finish their jobs.
 #[test]
 fn an_outage_that_ends_with_its_fault_is_no_failure() {
-    let text = "format = 1\ntitle = \"t\"\nstory = \"s\"\nlocks = [\"redis\"]\nfences = [\"cas\"]\nworkloads = [\"ledger\"]\n\
+    let text = "format = 1\ntitle = \"t\"\nstory = \"s\"\nlocks = [\"redis\"]\nfences = [\"version\"]\nworkloads = [\"ledger\"]\n\
                 [[faults]]\nwhat = \"isolate\"\ntarget = \"redis\"\nat = \"5s\"\nlasts = \"60s\"\n";
     let scenario = Scenario::parse("t", "t.toml", text).unwrap();
     let results = results(&scenario, 5, |_| {});
@@ -239,7 +239,7 @@ fn a_destroyed_update_counts_even_if_restored_by_chance() {
 fn quiet_summary_is_a_prefix_of_the_verbose_one() {
     let (scenario, results) = one_row("gc-pause", &[], 20);
     let view = View { width: 80, colour: false, took: None, program: &Program::cargo_run() };
-    let answer = summary::answer(&scenario, &results, NOTHING, view);
+    let answer = summary::summary(&scenario, &results, NOTHING, view, Detail::Quiet);
     let text = printed(&scenario, &results, NOTHING);
     assert!(text.starts_with(answer.trim_end()), "{text}");
     assert!(answer.lines().count() <= 13, "{answer}");

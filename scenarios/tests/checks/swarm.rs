@@ -5,11 +5,12 @@ use std::fmt;
 
 use fencepost_models::catalogue::{FENCES, LOCKS, RETRIES};
 use fencepost_reports::exit::Exit;
+use fencepost_scenarios::Scenario;
 use fencepost_scenarios::definition::fault::kinds::{self, End};
+use fencepost_scenarios::definition::fence_names::fence_name;
 use fencepost_scenarios::definition::selection::Selection;
 use fencepost_scenarios::execution::runner::{Options, run_scenario};
 use fencepost_scenarios::verdict::judge;
-use fencepost_scenarios::{Scenario, fence_name};
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
 

@@ -14,7 +14,7 @@ use fencepost_scenarios::definition::client;
 use fencepost_scenarios::definition::fault::kinds::{self, CAUSES, End, FaultKindInfo, SHAPES};
 use fencepost_scenarios::definition::fault::presets;
 use fencepost_scenarios::definition::fault::scene::{PARTS, Scene, shown};
-use fencepost_scenarios::definition::fence_names::fence_label;
+use fencepost_scenarios::definition::fence_names::fence_name;
 use fencepost_scenarios::definition::parameters::{KnownParameter, all_known};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -181,15 +181,12 @@ fn libraries() -> Vec<Group> {
 fn fences() -> Vec<Group> {
     let workloads = WORKLOADS.iter().map(|workload| {
         entry(workload.name, workload.summary)
-            .with([format!("Fences: {}.", Vec::from_iter(workload.fences().map(fence_label)).join(", "))])
+            .with([format!("Fences: {}.", Vec::from_iter(workload.fences().map(fence_name)).join(", "))])
     });
     vec![
         group(
             "Fence modes of the resource: --fence NAME",
-            FENCES.iter().map(|fence| match fence_label(fence.mode) {
-                label if label == fence.name => entry(label, fence.summary),
-                label => entry(label, format!("{} (also `{}`)", fence.summary, fence.name)),
-            }),
+            FENCES.iter().map(|fence| entry(fence.name, fence.summary)),
         ),
         group("Workloads: --workload NAME", workloads),
     ]

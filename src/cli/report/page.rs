@@ -18,7 +18,7 @@ use fencepost_reports::page::picture::responsive;
 use fencepost_reports::scene::Scene;
 use fencepost_reports::signal::Signal;
 use fencepost_reports::wording::capitalised;
-use fencepost_scenarios::definition::fence_names::label_of_fence;
+use fencepost_scenarios::definition::fence_names::current_fence_name;
 use fencepost_scenarios::output::command_line;
 use fencepost_scenarios::output::saved::Labels;
 use fencepost_scenarios::page::exhibit::{Exhibit, Run, outcome};
@@ -58,7 +58,7 @@ impl Part {
         let verdict = verdict_label(&analysis);
         let run = Run {
             lock: &labels.lock,
-            fence: label_of_fence(&labels.fence),
+            fence: current_fence_name(&labels.fence),
             seed: labels.seed,
             header,
             entries,

@@ -30,7 +30,7 @@ fn blame_that_rests_on_an_estimate_is_only_probable() {
 #[ignore = "depends on real time: .ci/full runs it"]
 fn real_every_output_shows_the_recorded_runs_as_a_measurement() {
     let sandbox = Sandbox::new("outputs");
-    let flags = "--fence off --fence read-write --fence cas --seeds 1 --require lost_debits=0 \
+    let flags = "--fence off --fence token --fence version --seeds 1 --require lost_debits=0 \
                  --json out.json --junit out.xml --report out.html --save runs";
     let screen = sandbox.run(live(&sandbox, "", &format!("{PAUSE} {flags}")), 1).stdout;
     let saved = "runs/gc-pause-your-client-off-ledger-0";
@@ -83,7 +83,7 @@ fn real_a_lock_that_does_not_work_fails_the_control() {
     ] {
         let sandbox = Sandbox::new(defect);
         let ran = sandbox
-            .run(live(&sandbox, defect, "gc-pause --lease 1s --fence cas --require lost_debits=0"), code);
+            .run(live(&sandbox, defect, "gc-pause --lease 1s --fence version --require lost_debits=0"), code);
         assert_says(&ran.stderr, &[reason]);
     }
 }

@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::support::sandbox::{Sandbox, assert_says, nonzero};
 
 const PAUSE: &str =
-    "live gc-pause --workload ledger --fence off --fence cas --set jobs=2 --set pause=25s --seeds 2";
+    "live gc-pause --workload ledger --fence off --fence version --set jobs=2 --set pause=25s --seeds 2";
 
 fn assert_only_cas_survives(document: &Value) {
     assert_eq!(nonzero(document, "/double_holders"), [true, true], "{document}");
@@ -150,7 +150,7 @@ fn real_client_command_runs_a_printed_adapter() {
 #[ignore = "needs Redis: .ci/full runs it"]
 fn real_cluster_loses_a_grant_in_a_failover_as_the_model_predicts() {
     let sandbox = Sandbox::new("cluster");
-    let line = "live failover --library redis-py --server redis-cluster --fence off --fence cas --set clients=2 \
+    let line = "live failover --library redis-py --server redis-cluster --fence off --fence version --set clients=2 \
                 --set work=20s --seeds 2 --require double_holders=0";
     let document = sandbox.json(sandbox.command(line), 1);
     assert_says(document["live"]["server"].as_str().unwrap(), &["3 shards"]);

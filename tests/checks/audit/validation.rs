@@ -67,11 +67,11 @@ const REDLOCK: &[(&str, u32)] = &[
 #[test]
 #[ignore = "measures on real servers and rewrites docs/data/validation.csv"]
 fn redis_py() {
-    let cas = format!("{PAUSE} --fence cas");
+    let version = format!("{PAUSE} --fence version");
     let durable = "lost-fsync --set redis_persistence=always";
     let all = [
         PAUSE,
-        &cas,
+        &version,
         "clock-step",
         "failover",
         "lost-fsync",

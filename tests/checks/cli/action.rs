@@ -97,9 +97,9 @@ fn step(test: &str, command: &str, args: &str) -> (Ran, String, String) {
 #[ignore = "needs Bash: .ci/run runs it"]
 fn tools_the_step_takes_the_exit_code_and_the_verdict_of_the_review() {
     for (args, code, verdict) in [
-        ("--lock none\n--fence 'cas'\n", 0, "1 passed"),
+        ("--lock none\n--fence 'version'\n", 0, "1 passed"),
         ("--lock none", 1, "1 failed"),
-        ("--lock redis --fence cas --set limit=50ms", 5, "could not be fully tested"),
+        ("--lock redis --fence version --set limit=50ms", 5, "could not be fully tested"),
     ] {
         let (ran, summary, outputs) = step("action-review", "review", args);
         assert_eq!((ran.code, outputs), (code, format!("exit-code={code}\n")), "{}", ran.stderr);

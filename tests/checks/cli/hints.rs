@@ -74,7 +74,7 @@ fn slow_reports_to_share_do_not_contain_the_path_of_the_program() {
     for command in [
         &format!("{ONE_ROW} --report a.out"),
         "scenario gc-pause --lock redis --seeds 2 --vary pause=15s,20s --report a.out",
-        "review --lock redis --fence cas --report a.out --markdown b.out",
+        "review --lock redis --fence version --report a.out --markdown b.out",
         "review --lock redis --symptom two-holders --report a.out --markdown b.out",
         "matrix --lock redis --seeds 2 --report a.out",
     ] {

@@ -105,7 +105,7 @@ fn scenario_schema_accepts_the_output_and_rejects_mutations() {
     let removed =
         broken(&|document| drop(document["rows"][0].as_object_mut().unwrap().remove("lost_debits")));
     assert_eq!(removed, ["/rows/0: \"lost_debits\" is a required property"]);
-    assert_eq!(broken(&|document| document["schema"] = json!("fencepost.scenario/2")).len(), 1);
+    assert_eq!(broken(&|document| document["schema"] = json!("fencepost.scenario/1")).len(), 1);
     assert_eq!(broken(&|document| document["rows"][0]["contract"]["tenure"] = json!("perhaps")).len(), 1);
     assert_eq!(broken(&|document| document["rows"][0]["grants"] = json!(-1)).len(), 1);
     assert_eq!(broken(&|document| document["rows"][0]["digest"] = json!("abc")).len(), 1);

@@ -31,7 +31,7 @@ fn written(file: &Path) -> Ran {
 #[track_caller]
 fn assert_document(text: &str) {
     let document: serde_json::Value = serde_json::from_str(text).unwrap();
-    assert_eq!(document["schema"], "fencepost.scenario/1");
+    assert_eq!(document["schema"], "fencepost.scenario/2");
 }
 
 #[test]

@@ -71,7 +71,7 @@ fn the_document_holds_each_scenario_and_each_error() {
     let dir = mixed_suite("suite-document");
     let document = json(&[text(&dir)]);
     assert_eq!(counts(&document), [1, 1, 0, 2, 1]);
-    assert_eq!(document["schema"], "fencepost.suite/1");
+    assert_eq!(document["schema"], "fencepost.suite/2");
     assert!(document.get("seeds").is_none());
     let error = &document["errors"][0];
     assert_eq!(error["file"], text(&dir.join("a-broken.toml")));

@@ -45,7 +45,10 @@ fn the_headline_states_the_conditions_of_a_pass_and_of_a_failure() {
     let html = scenario_report("lost-fsync --lock=redis --lock=etcd --lock=postgres-for-update");
     assert!(answer(&html).ends_with("; etcd still needs a fence against pauses."), "{}", answer(&html));
     let header = texts(&html, "<header>", "</header>").concat();
-    assert!(header.contains("the ledger itself") && header.contains("synchronous_commit=off"), "{header}");
+    assert!(
+        header.contains("the ledger is on the server") && header.contains("synchronous_commit=off"),
+        "{header}"
+    );
 }
 
 #[test]
@@ -105,7 +108,7 @@ fn saved_runs_of_any_version_are_compared() {
         "--fence",
         "off",
         "--fence",
-        "cas",
+        "version",
     ];
     let to = ["--seed", "0", "--quiet", "--save", saved.to_str().unwrap()];
     assert_eq!(fencepost(&[&run[..], &to].concat()).code, 0);

@@ -73,7 +73,7 @@ fn a_common_inherent_failure_does_not_hide_a_defect_with_the_same_cause() {
 
 #[test]
 fn a_client_is_not_blamed_for_a_counter_that_the_server_lost() {
-    let flags = "--lock redis-token-apart --fence read-write --seeds 600 --faults";
+    let flags = "--lock redis-token-apart --fence token --seeds 600 --faults";
     let blames_tokens =
         |document: &Value| causes(document, "defect").iter().any(|cause| cause.contains("token"));
     assert!(!blames_tokens(&json(&format!("{flags} power-off --max-faults 1"), 1)));
@@ -185,7 +185,7 @@ fn slow_a_lease_row_needs_an_idle_timeout_to_survive_a_cut_inside_its_transactio
 fn a_request_timeout_is_not_advised_for_a_wait_that_it_does_not_shorten() {
     let dir = scratch("row-lock-advice");
     let text = "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = ['postgres-lease']\nworkloads = ['ledger']\n\
-                fences = ['cas']\nseeds = 1\nparameters = { jobs = 1, latency = '5ms..80ms', give_up_after = '24h' }\n\
+                fences = ['version']\nseeds = 1\nparameters = { jobs = 1, latency = '5ms..80ms', give_up_after = '24h' }\n\
                 faults = [{ kind = 'cut', target = 'client', to = 'postgres', bidirectional = true, \
                             at = { point = 'row-locked', occurrence = 1 }, duration = '1min' }]";
     fs::write(dir.join("t.toml"), text).unwrap();

@@ -53,7 +53,7 @@ fn ratings_match_the_known_properties_of_each_lock() {
     for (name, fault) in
         [("redlock", "clock"), ("redlock", "crash"), ("redlock", "disk"), ("redis-sentinel", "cut")]
     {
-        assert_eq!(cell(&document, name, fault), ("saved", Some("cas")), "{name} under {fault}");
+        assert_eq!(cell(&document, name, fault), ("saved", Some("version")), "{name} under {fault}");
     }
     let is_fit = |name: &str, purpose: &str| lock(&document, name)[purpose] == true;
     for name in ["redis", "redis-sentinel", "postgres-lease", "postgres-advisory-elsewhere"] {
@@ -63,18 +63,18 @@ fn ratings_match_the_known_properties_of_each_lock() {
         assert!(is_fit(name, "fit_for_correctness"), "{name}");
     }
     // A partitioned follower keeps answering a client whose session the leader expires. Tokens still protect the data.
-    assert_eq!(cell(&document, "zookeeper", "cut"), ("saved", Some("read-write")));
+    assert_eq!(cell(&document, "zookeeper", "cut"), ("saved", Some("token")));
     // Only the deadline check stops a holder whose lease ends during an outage of the service.
     assert_eq!(lock(&document, "etcd")["faults_without_deadline_check"][3]["result"], "fenced");
     assert!(is_fit("none", "fit_for_correctness") && !is_fit("none", "fit_for_efficiency"));
     assert!(document["advice"].as_array().unwrap().iter().all(|advice| advice["borne_out"] != false));
 
-    // A server that loses a grant reissues its token, so only `cas` helps. Locks with tokens are run with both
+    // A server that loses a grant reissues its token, so only `version` helps. Locks with tokens are run with both
     // fences.
-    assert_eq!(cell(&document, "redis", "clock"), ("saved", Some("read-write")));
-    assert_eq!(cell(&document, "redis", "crash"), ("saved", Some("cas")));
-    assert_eq!(cell(&document, "redis", "disk"), ("saved", Some("cas")));
-    assert_eq!(cell(&document, "redlock", "pause"), ("fenced", Some("cas")));
+    assert_eq!(cell(&document, "redis", "clock"), ("saved", Some("token")));
+    assert_eq!(cell(&document, "redis", "crash"), ("saved", Some("version")));
+    assert_eq!(cell(&document, "redis", "disk"), ("saved", Some("version")));
+    assert_eq!(cell(&document, "redlock", "pause"), ("fenced", Some("version")));
     assert_eq!(cell(&document, "postgres-for-update", "disk"), ("failed", None));
     // An asynchronous standby can lack acknowledged writes.
     assert_eq!(cell(&document, "postgres-for-update", "crash"), ("held", None));
@@ -176,7 +176,7 @@ fn slow_every_column_fails_a_lock_with_a_counterexample_that_runs() {
 fn classes_include_client_clocks_and_apply_to_libraries() {
     let document = json(&["--seeds", "10", "--lock", "postgres-lease-client-clock", "--library", "redis-py"]);
     assert_ne!(cell(&document, "postgres-lease-client-clock", "clock").0, "held");
-    assert_eq!(cell(&document, "redis-py", "crash"), ("saved", Some("cas")));
+    assert_eq!(cell(&document, "redis-py", "crash"), ("saved", Some("version")));
 }
 
 #[test]
@@ -192,7 +192,7 @@ fn any_lock_runs_under_the_faults_of_its_service() {
     let document = json(&["--seeds", "10", "--lock", "redis-unchecked", "--lock", "postgres-advisory"]);
     let names: Vec<_> = document["locks"].as_array().unwrap().iter().map(|lock| &lock["lock"]).collect();
     assert_eq!(names, ["redis-unchecked", "postgres-advisory"]);
-    assert_eq!(cell(&document, "redis-unchecked", "pause"), ("fenced", Some("read-write")));
+    assert_eq!(cell(&document, "redis-unchecked", "pause"), ("fenced", Some("token")));
     assert_eq!(cell(&document, "postgres-advisory", "pause"), ("held", None));
     assert!(lock(&document, "redis-unchecked")["acquire_p50_ms"].is_f64());
 }
@@ -205,7 +205,7 @@ fn diverged_zookeeper_replicas_are_no_internal_error() {
         "--lock",
         "zookeeper",
         "--fence",
-        "read-write",
+        "token",
         "--seed",
         "87",
     ]);
@@ -249,7 +249,7 @@ fn clean_searches_do_not_recommend_asynchronous_replicas() {
 fn even_the_shortest_search_finds_what_the_headline_scenarios_do() {
     let document = json(&["--seeds", "1", "--lock", "redlock"]);
     for fault in ["clock", "crash", "disk"] {
-        assert_eq!(cell(&document, "redlock", fault), ("saved", Some("cas")), "{fault}");
+        assert_eq!(cell(&document, "redlock", fault), ("saved", Some("version")), "{fault}");
     }
 }
 

@@ -31,7 +31,7 @@ fn assert_becomes_a_test(dir: &Path, found: &str, fix: [&str; 2], code: i32) {
 fn slow_one_line_turns_each_kind_of_finding_into_a_regression_test() {
     for (index, (flags, fix, code)) in [
         ("redis-other-name --faults pause", ["redis-other-name", "redis"], 1),
-        ("redis --faults kill", ["off", "cas"], 1),
+        ("redis --faults kill", ["off", "version"], 1),
         ("redis-token-expires --faults pause --property contract", ["redis-token-expires", "redis"], 1),
         ("redis-no-ttl --faults kill --property liveness", ["redis-no-ttl", "redis"], 3),
     ]
@@ -60,7 +60,7 @@ fn the_findings_of_a_release_become_regression_tests() {
     let all = Vec::from_iter(all);
     assert_eq!(all.len(), 2);
     for found in all {
-        assert_becomes_a_test(&dir, &found, ["off", "cas"], 1);
+        assert_becomes_a_test(&dir, &found, ["off", "version"], 1);
     }
 }
 
@@ -143,7 +143,7 @@ fn a_changed_timing_is_not_a_fix() {
     assert_eq!(seed_of_recurrence(&dir, &outlasted) / 1_000_000_000, 2);
     let unblamed = Vec::from_iter(outlasted.lines().filter(|line| !line.starts_with("blame"))).join("\n");
     assert_eq!(seed_of_recurrence(&dir, &unblamed) / 1_000_000_000, 2);
-    assert_suite(&dir, &found.replace("\"off\"", "\"cas\""), 0, "1 passed");
+    assert_suite(&dir, &found.replace("\"off\"", "\"version\""), 0, "1 passed");
 }
 
 #[test]

@@ -39,7 +39,7 @@ fn assert_says(command: &str, wanted: &[&str], unwanted: &[&str]) {
 fn file(name: &str, lock: &str, parameters: &str, fault: &str) -> String {
     let path = scratch(&format!("outage-{name}")).join("outage.toml");
     let text = format!(
-        "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = ['{lock}']\nworkloads = ['ledger']\nfences = ['cas']\n\
+        "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = ['{lock}']\nworkloads = ['ledger']\nfences = ['version']\n\
          seeds = 2\nparameters = {{ {parameters} }}\nfaults = [{{ {fault} }}]\nexpect = [{{ lost_debits = 0 }}]\n"
     );
     fs::write(&path, text).unwrap();
@@ -62,10 +62,10 @@ fn the_commands_agree_on_a_killed_holder() {
         let (code, junit) = run(&format!("suite {path} --junit -"));
         assert_eq!((code, junit.contains("type=\"liveness\"")), (exit, fails), "{junit}");
         assert_eq!(run(&format!("replay {path}")).1.contains("LIVENESS FAILURE"), fails, "{lock}");
-        let hunt = format!("hunt --lock {lock} --fence cas --property liveness --faults kill --seeds 32");
+        let hunt = format!("hunt --lock {lock} --fence version --property liveness --faults kill --seeds 32");
         // A hunt exits with 1 for a violation of whichever property it was given.
         assert_eq!(run(&hunt).0, i32::from(fails), "{lock}");
-        assert_eq!(reviewed(Stage::Original, &format!("--lock {lock} --fence cas")).0, exit, "{lock}");
+        assert_eq!(reviewed(Stage::Original, &format!("--lock {lock} --fence version")).0, exit, "{lock}");
     }
 }
 
@@ -176,7 +176,7 @@ fn each_way_to_keep_a_lock_has_its_own_advice() {
 #[test]
 fn tokens_that_go_back_are_the_cause_of_the_rejections_that_follow() {
     assert_says(
-        "replay gc-pause --seed 11 --lock consul-lock-index --fence read-write --workload ledger",
+        "replay gc-pause --seed 11 --lock consul-lock-index --fence token --workload ledger",
         &["LIVENESS FAILURE", "the storage rejects valid holders", "--fence version"],
         &["had to wait for its lease"],
     );
@@ -185,7 +185,7 @@ fn tokens_that_go_back_are_the_cause_of_the_rejections_that_follow() {
 #[test]
 fn a_client_whose_clock_is_behind_is_told_to_use_that_of_the_server() {
     assert_says(
-        "replay clock-step --seed 1 --library shedlock-jdbc --fence cas --workload ledger --set lease=10s",
+        "replay clock-step --seed 1 --library shedlock-jdbc --fence version --workload ledger --set lease=10s",
         &["A client whose clock was set back", "on the server's clock"],
         &["once the service has recovered"],
     );

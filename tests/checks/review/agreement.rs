@@ -55,7 +55,7 @@ fn agreed(lock: &str, fence: &str) -> String {
 #[test]
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_a_flawed_client_fails_in_every_format_even_behind_a_fence() {
-    assert_eq!(agreed("redis-other-name", "cas"), "fails");
+    assert_eq!(agreed("redis-other-name", "version"), "fails");
 }
 
 #[test]
@@ -63,13 +63,13 @@ fn slow_a_flawed_client_fails_in_every_format_even_behind_a_fence() {
 fn sound_and_flawed_designs_get_one_verdict() {
     for (lock, fence, claim) in [
         ("redis", "off", "fails"),
-        ("redis", "cas", "withstands"),
+        ("redis", "version", "withstands"),
         ("postgres-lease", "write", "fails"),
-        ("postgres-lease", "read-write-lazy", "fails"),
-        ("postgres-lease-reads-first", "cas", "fails"),
+        ("postgres-lease", "token-lazy", "fails"),
+        ("postgres-lease-reads-first", "version", "fails"),
         ("postgres-for-update", "off", "withstands"),
-        ("postgres-advisory-pgbouncer", "cas", "fails"),
-        ("redis-py-no-timeout", "cas", "withstands"),
+        ("postgres-advisory-pgbouncer", "version", "fails"),
+        ("redis-py-no-timeout", "version", "withstands"),
         ("redis-token-clock", "token", "fails"),
         ("redlock", "off", "fails"),
     ] {

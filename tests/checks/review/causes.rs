@@ -37,6 +37,6 @@ fn a_refusal_names_what_to_review_instead() {
 
 #[test]
 fn a_long_idle_timeout_keeps_the_warning_about_an_open_transaction() {
-    let text = wording("spring-jdbc@mysql", "cas", "request_timeout=5s mysql_wait_timeout=10min");
+    let text = wording("spring-jdbc@mysql", "version", "request_timeout=5s mysql_wait_timeout=10min");
     assert_has(&text, "can block the lock for 10 min", "for hours");
 }

@@ -19,7 +19,7 @@ fn assert_has(text: &str, wanted: &[&str]) {
 #[test]
 #[ignore = "exhaustive: .ci/full runs it"]
 fn the_limit_covers_the_node_that_the_clients_use() {
-    let flags = "--lock mysql-galera-one-node --fence cas --set mysql_wait_timeout=20s --max-outage 30s";
+    let flags = "--lock mysql-galera-one-node --fence version --set mysql_wait_timeout=20s --max-outage 30s";
     let (code, _, review) = reviewed(Stage::Original, flags);
     let outage_ns = review["original"]["server_dies_outage"]["ns"].as_u64().unwrap();
     assert!(code == 3 && outage_ns > 80_000_000_000, "exit {code}, {outage_ns} ns");
@@ -40,7 +40,7 @@ fn slow_a_fix_faces_the_restart_that_the_original_failed() {
 #[test]
 #[ignore = "exhaustive: .ci/full runs it"]
 fn a_long_job_does_not_hide_the_outage_of_a_restart() {
-    let flags = "--library redisson --fence cas --set redis_persistence=always --set redis_loading=1min \
+    let flags = "--library redisson --fence version --set redis_persistence=always --set redis_loading=1min \
                  --set work=2min --set retry=5s --max-outage 45s --accept-server-loss";
     let (code, text, review) = reviewed(Stage::Fix, flags);
     assert_has(&text, &["With that, the design passed", "fails over not run, data safe not run, data safe"]);
@@ -60,7 +60,7 @@ fn a_leader_works_until_it_needs_its_server_again() {
 #[test]
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_a_fault_that_cannot_touch_the_design_is_not_passed() {
-    let (code, text, review) = reviewed(Stage::Whole, "--library dynamodb-lock-client --fence cas");
+    let (code, text, review) = reviewed(Stage::Whole, "--library dynamodb-lock-client --fence version");
     assert_has(
         &text,
         &["fails over not run, data safe", "loses power not run, data safe", "a server dies not tested"],

@@ -59,7 +59,7 @@ fn a_printed_design_reads_back_as_the_same_design() {
         "--lock none",
         "--lock redis --storage redis --separate-storage",
         "--lock redis --max-outage 1min --accept-server-loss",
-        "--library redisson-sentinel --fence cas --set lease=45s --set clients=4 --storage mysql --max-outage 90s",
+        "--library redisson-sentinel --fence version --set lease=45s --set clients=4 --storage mysql --max-outage 90s",
         "--library shedlock-jdbc --fence idempotency --workload tick --set renew=on --set work=1s..2s",
         "--lock redis --workload ledger --storage http",
         "--lock redis --workload invoice --storage http",
@@ -78,10 +78,10 @@ fn flags_override_a_file_and_keep_the_rest() {
     let file = "library = \"redisson\"\nstorage = \"s3\"\n[parameters]\nlease = \"9s\"\nwork = \"1s\"\n\
                 [requirements]\nmax_outage = \"1min\"\n";
     fs::write(dir.join("d.toml"), [HEAD, file].concat()).unwrap();
-    let printed = run_in(&dir, "review d.toml --fence cas --set lease=20s --print").stdout;
+    let printed = run_in(&dir, "review d.toml --fence version --set lease=20s --print").stdout;
     assert_eq!(
         Design::parse("d", &printed).unwrap().flags(),
-        "--library redisson --fence cas --set lease=20s --set work=1s --storage s3 --max-outage 1min"
+        "--library redisson --fence version --set lease=20s --set work=1s --storage s3 --max-outage 1min"
     );
     assert_eq!(run_in(&dir, "review d.toml --json d.toml").code, 2);
     assert_eq!(read(&dir, "d.toml"), [HEAD, file].concat());
@@ -120,16 +120,16 @@ fn a_mistake_in_a_file_gets_its_line_and_a_suggestion() {
         ("library = \"redison\"", 2, "redisson"),
         ("lock = \"redis\"\nlibrary = \"redisson\"", 3, "not both"),
         ("lock = [\"redis\", \"etcd\"]", 2, "write a file for each"),
-        ("fence = \"cas\"", 1, "needs the key `library` or `lock`"),
-        ("lock = \"redis\"\nfense = \"cas\"", 3, "did you mean `fence`?"),
+        ("fence = \"version\"", 1, "needs the key `library` or `lock`"),
+        ("lock = \"redis\"\nfense = \"version\"", 3, "did you mean `fence`?"),
         ("lock = \"redis\"\nstorage = \"oracle\"", 3, "dynamodb"),
-        ("lock = \"redlock\"\nfence = \"read-write\"", 3, "need a lock with tokens"),
+        ("lock = \"redlock\"\nfence = \"token\"", 3, "need a lock with tokens"),
         ("lock = \"etcd\"\nfence = \"write\"\nstorage = \"s3\"", 4, "use fence version"),
         ("lock = \"redis\"\nlease = \"5s\"", 3, "move it below `[parameters]`"),
         ("lock = \"redis\"\nmax_outage = \"5s\"", 3, "move it below `[requirements]`"),
         ("lock = \"redis\"\n[parameters]\nlease = 30", 4, "has no unit"),
         ("lock = \"redis\"\n[parameters]\nleese = \"30s\"", 4, "did you mean `lease`?"),
-        ("lock = \"redis\"\n[parameters]\nfence = \"cas\"", 4, "move it above `[parameters]`"),
+        ("lock = \"redis\"\n[parameters]\nfence = \"version\"", 4, "move it above `[parameters]`"),
         ("lock = \"redis\"\n[parameters]\nclients = 1", 4, "never contended"),
         ("lock = \"etcd\"\n[parameters]\nredis_persistence = \"always\"", 4, "does not apply to etcd"),
         ("library = \"shedlock-jdbc\"\nfence = \"version\"", 3, "cannot protect a scheduled job"),
@@ -195,7 +195,7 @@ fn a_suite_reviews_designs_and_its_shards_merge() {
     fs::create_dir(dir.join("locks")).unwrap();
     let scenario = "format = 1\ntitle = \"t\"\ndescription = \"d\"\nlocks = \"redis\"\nseeds = 2\n[[expect]]\nlost_debits = 0\n";
     for (name, text) in [
-        ("a.toml", format!("{HEAD}lock = \"none\"\nfence = \"cas\"\n")),
+        ("a.toml", format!("{HEAD}lock = \"none\"\nfence = \"version\"\n")),
         ("b.toml", scenario.to_owned()),
         ("c.toml", format!("{HEAD}lock = \"none\"\n")),
         ("d.toml", format!("{HEAD}lock = \"nnone\"\n")),
@@ -218,7 +218,7 @@ fn a_suite_reviews_designs_and_its_shards_merge() {
     assert_eq!(run_in(&dir, "merge 2.json 1.json --json merged.json").code, 2);
     assert_eq!(read(&dir, "merged.json"), read(&dir, "all.json"));
 
-    fs::write(dir.join("locks/c.toml"), format!("{HEAD}lock = \"none\"\nfence = \"cas\"\n")).unwrap();
+    fs::write(dir.join("locks/c.toml"), format!("{HEAD}lock = \"none\"\nfence = \"version\"\n")).unwrap();
     run_in(&dir, "suite locks --shard 2/2 --json 2.json");
     assert!(run_in(&dir, "merge 1.json 2.json").stderr.contains("differ in"));
 }

@@ -42,7 +42,7 @@ fn a_review_reproduces_the_counterexample_of_every_lock_and_library() {
         ["off", "token", "version"].map(|fence| select(lock.name, fence, "ledger", settings))
     });
     // The planted bug needs more uncommitted entries than one message holds, which a few clients do not produce.
-    let too_rare = ["--lock etcd-counts-old-terms --fence read-write"];
+    let too_rare = ["--lock etcd-counts-old-terms --fence token"];
     assert_eq!(unreproduced(designs.flatten()), too_rare);
 }
 

@@ -17,7 +17,7 @@ fn changes(review: &Review) -> String {
 #[test]
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_a_lock_that_excludes_no_one_fails_behind_a_fence_and_ranks_last() {
-    let flags = "--lock postgres-advisory-pgbouncer --lock postgres-advisory-xact-pgbouncer --fence cas";
+    let flags = "--lock postgres-advisory-pgbouncer --lock postgres-advisory-xact-pgbouncer --fence version";
     let (ran, json) = run(&words(flags));
     let broken = &json["reviews"][0];
     assert_eq!((ran.code, &json["ranking"]), (1, &json!([1, 0])));
@@ -59,7 +59,7 @@ fn an_hourly_job_with_a_key_passes_and_its_repeated_calls_are_reported() {
 #[test]
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_removing_the_lock_is_no_fix_for_the_server_that_holds_the_data() {
-    let flags = "--library redisson --storage redis --fence cas --set redis_persistence=always \
+    let flags = "--library redisson --storage redis --fence version --set redis_persistence=always \
                  --set redis_loading=5min --max-outage 45s --accept-server-loss";
     let (ran, json) = run(&words(flags));
     assert_eq!((ran.code, &json["recommended"]), (3, &json!(null)), "{}", ran.stdout);
@@ -95,8 +95,10 @@ fn slow_blocked_writes_are_an_outage_and_not_a_gap_in_the_tests() {
 #[test]
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_an_outage_above_the_limit_fails_and_a_shorter_lease_fixes_it() {
-    let (ran, json) =
-        run_to(Stage::Fix, &words("--library redisson --fence cas --max-outage 20s --accept-server-loss"));
+    let (ran, json) = run_to(
+        Stage::Fix,
+        &words("--library redisson --fence version --max-outage 20s --accept-server-loss"),
+    );
     let fix = &json["reviews"][0]["fix"];
     assert_eq!((ran.code, &json["reviews"][0]["original"]["defects"]), (3, &json!(["long-outage"])));
     assert!(fix["changes"][0].as_str().unwrap().starts_with("--set lease="), "{fix}");
@@ -121,7 +123,7 @@ fn slow_a_lock_that_a_paused_holder_keeps_exceeds_every_limit() {
 #[test]
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_data_that_may_share_the_servers_of_the_lock_needs_them_to_be_durable() {
-    let flags = "--library redisson --fence cas --storage redis";
+    let flags = "--library redisson --fence version --storage redis";
     let (ran, json) = run(&words(flags));
     assert_eq!(
         (ran.code, &json["reviews"][0]["fix"]["changes"]),
@@ -130,7 +132,7 @@ fn slow_data_that_may_share_the_servers_of_the_lock_needs_them_to_be_durable() {
     assert_eq!(json["reviews"][0]["alternatives"][0]["changes"], json!(["--set data=separate"]));
     assert_eq!(run(&words(&format!("{flags} --separate-storage"))).0.code, 0);
     let fixes = |lock, settings, storage| {
-        design(lock, "cas", settings).with_storage(storage).unwrap().durability_fixes()
+        design(lock, "version", settings).with_storage(storage).unwrap().durability_fixes()
     };
     assert!(fixes("postgres-lease", "postgres_synchronous_commit=off", Storage::Postgres).is_some());
     assert!(fixes("postgres-lease", "postgres_synchronous_commit=local", Storage::Postgres).is_none());
@@ -148,7 +150,7 @@ fn slow_data_that_may_share_the_servers_of_the_lock_needs_them_to_be_durable() {
 #[ignore = "exhaustive: .ci/full runs it"]
 fn a_failover_close_to_the_limit_is_not_a_pass() {
     // Seed 173 of this failover takes 61.3 s, and none of the first 20 takes 60 s.
-    let design = design("redisson-sentinel", "cas", "sentinel_down_after=55s lease=50s")
+    let design = design("redisson-sentinel", "version", "sentinel_down_after=55s lease=50s")
         .with_max_outage(60_000_000_000);
     let review = review_to(Stage::Fix, &design);
     assert_eq!(review.original.defects(), [Defect::MarginalOutage]);
@@ -158,7 +160,7 @@ fn a_failover_close_to_the_limit_is_not_a_pass() {
 #[test]
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_a_lock_that_never_recovers_has_an_unbounded_outage() {
-    let [stuck, expiring] = ["redis-py-no-timeout", "redis-py"].map(|lock| review(lock, "cas", ""));
+    let [stuck, expiring] = ["redis-py-no-timeout", "redis-py"].map(|lock| review(lock, "version", ""));
     assert!(stuck.original.outage.unwrap().is_open);
     assert_eq!((stuck.original.exit(), stuck.original.defects()), (Exit::Liveness, vec![Defect::Stalls]));
     assert_eq!(changes(&stuck), "--library redis-py");
@@ -175,8 +177,8 @@ fn the_advice_is_limited_to_what_the_storage_can_do() {
     let s3 = fixed(Storage::S3);
     let tried =
         s3.rejected.iter().chain(&s3.alternatives).map(|candidate| candidate.assessment.design.flags());
-    assert!(tried.into_iter().all(|flags| !flags.contains("read-write") && !flags.contains("for-update")));
-    assert_eq!(changes(&s3), "--fence cas --set postgres_idle_timeout=1min");
+    assert!(tried.into_iter().all(|flags| !flags.contains("token") && !flags.contains("for-update")));
+    assert_eq!(changes(&s3), "--fence version --set postgres_idle_timeout=1min");
     assert!(fixed(Storage::Http).fix.is_none(), "an API cannot protect a read followed by a write");
 }
 

@@ -54,7 +54,7 @@ fn slow_the_daily_rate_follows_the_stated_assumptions() {
     };
     std::fs::write(&list, "12s\n".repeat(80) + "20ms\n").unwrap();
     let flags = words(
-        "--lock redis --fence cas --observed 2d --processes 4 --held 50% --contention 10% --leases 30s",
+        "--lock redis --fence version --observed 2d --processes 4 --held 50% --contention 10% --leases 30s",
     );
     let files = vec!["--pauses", list.to_str().unwrap(), "--markdown", markdown.to_str().unwrap()];
     let (ran, json) = run(&[flags, files].concat());

@@ -6,7 +6,6 @@ use std::fs;
 use fencepost_models::catalogue;
 use fencepost_models::resources::fence;
 use fencepost_scenarios::definition::fault::kinds;
-use fencepost_scenarios::definition::fence_names::label_of_fence;
 use fencepost_scenarios::file::builtin;
 use serde_json::Value;
 
@@ -14,13 +13,13 @@ use crate::support::{Ran, fencepost, scratch};
 
 /// A scenario, its locks and its fences. Together they cover sound and flawed designs, and every claim.
 const SAMPLE: [(&str, &[&str], &[&str]); 8] = [
-    ("gc-pause", &["redis", "zookeeper", "consul"], &["off", "write", "read-write", "cas"]),
-    ("gc-pause", &["redis"], &["off", "read-write-lazy", "read-write-in-memory"]),
-    ("gc-pause", &["redisson", "postgres-for-update", "postgres-advisory-pgbouncer"], &["off", "cas"]),
-    ("gc-pause", &["etcd-is-owner", "postgres-lease-here"], &["off", "cas"]),
-    ("failover", &["redis-sentinel", "etcd"], &["off", "read-write", "cas"]),
-    ("clock-step", &["redis", "postgres-lease-client-clock"], &["off", "read-write"]),
-    ("lost-fsync", &["redis", "postgres-for-update"], &["off", "cas"]),
+    ("gc-pause", &["redis", "zookeeper", "consul"], &["off", "write", "token", "version"]),
+    ("gc-pause", &["redis"], &["off", "token-lazy", "token-in-memory"]),
+    ("gc-pause", &["redisson", "postgres-for-update", "postgres-advisory-pgbouncer"], &["off", "version"]),
+    ("gc-pause", &["etcd-is-owner", "postgres-lease-here"], &["off", "version"]),
+    ("failover", &["redis-sentinel", "etcd"], &["off", "token", "version"]),
+    ("clock-step", &["redis", "postgres-lease-client-clock"], &["off", "token"]),
+    ("lost-fsync", &["redis", "postgres-for-update"], &["off", "version"]),
     ("tests/inputs/unstruck.toml", &["postgres-lease"], &["off"]),
 ];
 
@@ -48,9 +47,7 @@ fn json(command: &str, key: &str) -> Vec<Value> {
 }
 
 fn claim<'a>(rows: &'a [Value], lock: &str, fence: &str) -> Option<&'a str> {
-    rows.iter()
-        .find(|row| row["lock"] == lock && label_of_fence(text(row, "fence")) == label_of_fence(fence))
-        .map(|row| text(row, "claim"))
+    rows.iter().find(|row| row["lock"] == lock && row["fence"] == fence).map(|row| text(row, "claim"))
 }
 
 /// Reads the claim from a cell of the terminal's table.
@@ -67,10 +64,11 @@ fn in_terminal(table: &str, lock: &str, column: usize, columns: usize) -> &'stat
 
 /// Reads the claim from the page's table of all rows.
 fn in_page(html: &str, lock: &str, fence: &str) -> &'static str {
-    let start = format!("<th scope=\"row\">{lock}</th><td>{fence}</td>");
-    let line = html.lines().find(|line| line.contains(&start)).unwrap();
+    let (_, table) = html.split_once("All results, with confidence intervals").unwrap();
+    let (_, rows) = table.split_once(&format!(">{lock}, ")).unwrap();
+    let line = rows.lines().find(|line| line.contains(&format!("<th scope=\"row\">{fence}</th>"))).unwrap();
     let labels = [
-        ("failed here", "fails"),
+        ("FAILED HERE", "fails"),
         ("not tested", "not-tested"),
         ("none seen", "none-seen"),
         ("by chance", "none-seen"),
@@ -100,7 +98,6 @@ fn slow_the_terminal_the_page_and_the_json_agree() {
         let columns: Vec<&str> = header.split_whitespace().rev().skip(1).take(fences.len()).collect();
         for row in rows {
             let (lock, fence, claim) = (text(row, "lock"), text(row, "fence"), text(row, "claim"));
-            let fence = label_of_fence(fence);
             let place = format!("{command}: {lock}, {fence}\n{}", ran.stdout);
             // A long title is broken over two lines, and its last part heads the column.
             let from_right = columns.iter().position(|title| *title == fence);
@@ -130,8 +127,7 @@ fn slow_the_terminal_the_page_and_the_json_agree() {
 
 #[test]
 fn a_flawed_fence_is_never_the_remedy() {
-    let command =
-        "scenario gc-pause --lock redis --workload ledger --fence off --fence read-write-lazy --seeds 3";
+    let command = "scenario gc-pause --lock redis --workload ledger --fence off --fence token-lazy --seeds 3";
     assert!(one_line(&run(command).stdout).contains("none of these fences rules them out: redis."));
     let row = &json(command, "rows")[1];
     assert_eq!((text(row, "claim"), text(row, "basis")), ("none-seen", "weak-fence"));
@@ -244,7 +240,7 @@ fn no_fence_withstands_a_crash_that_costs_a_lease_on_the_servers_of_the_data() {
     };
     for (data, expected) in [("separate", "withstands"), ("shared", "none-seen")] {
         let rows = rows(data);
-        assert_eq!(claim(&rows, "redis-sentinel", "cas"), Some(expected), "{data}");
+        assert_eq!(claim(&rows, "redis-sentinel", "version"), Some(expected), "{data}");
         assert_eq!(claim(&rows, "etcd", "off"), Some("withstands"), "{data}");
     }
 }

@@ -79,7 +79,7 @@ fn a_report_opens_with_the_story_and_does_not_change_the_screen() {
 
 #[test]
 fn a_fence_has_its_label_on_the_screen_and_its_released_name_in_json() {
-    for (label, name) in [("token", "read-write"), ("version", "cas")] {
+    for (label, name) in [("token", "token"), ("version", "version")] {
         let both = |format: &str| {
             [label, name]
                 .map(|fence| screen(&format!("lost-fsync --lock redis --seeds 2 --fence {fence} {format}")))

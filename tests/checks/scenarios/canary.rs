@@ -41,7 +41,7 @@ fn results(make_fence: fn(FenceMode) -> Box<dyn Fence>) -> Results {
     let scenario = gc_pause();
     let wanted = RowFilter {
         locks: vec!["redis".to_owned()],
-        fences: vec!["read-write".to_owned()],
+        fences: vec!["token".to_owned()],
         workloads: vec!["ledger".to_owned()],
         seeds: Some(50),
         seed: None,

@@ -12,7 +12,7 @@ fn words(command: &str) -> Vec<&str> {
 fn fencing_tokens_survive_a_failover_only_on_the_durable_service() {
     for (deployment, code) in [("sentinel", 1), ("cluster", 1), ("managed", 1), ("durable", 0)] {
         let ran = fencepost(&words(&format!(
-            "scenario failover --library redisson-fenced --set deployment={deployment} --fence read-write --seeds 10 \
+            "scenario failover --library redisson-fenced --set deployment={deployment} --fence token --seeds 10 \
              --require token_faults=0 --lock redis"
         )));
         assert!(ran.stdout.contains(&format!("redisson-fenced@{deployment}")), "{}", ran.stdout);
@@ -63,7 +63,7 @@ fn a_command_that_would_test_other_servers_is_refused() {
 #[test]
 fn advice_to_move_to_the_durable_service_can_be_run_as_printed() {
     let ran = fencepost(&words(
-        "replay lost-fsync --seed 0 --library redisson --set deployment=managed --fence cas",
+        "replay lost-fsync --seed 0 --library redisson --set deployment=managed --fence version",
     ));
     let advice = ran.stdout.split("What would have helped").nth(1).unwrap();
     let command = advice[advice.find("replay ").unwrap()..].split("\n\n").next().unwrap();

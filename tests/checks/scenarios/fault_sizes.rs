@@ -57,7 +57,7 @@ fn a_fenced_design_passes_only_once_the_fault_is_resized() {
     for (scenario, size) in
         [("gc-pause", "pause=40s"), ("delayed-packet", "delay=40s"), ("fence-conditions", "pause=40s")]
     {
-        let flags = format!("{scenario} --lock redis --workload ledger --fence read-write --set lease=30s");
+        let flags = format!("{scenario} --lock redis --workload ledger --fence token --set lease=30s");
         let ran = gate(&flags);
         assert!(ran.code == 5 && one_line(&ran).contains(&format!("add --set {size}")), "{}", ran.stdout);
         assert!(!ran.stdout.contains("All that was required holds"));
@@ -88,7 +88,7 @@ fn a_size_that_was_chosen_is_judged_with_a_note() {
 fn a_result_that_does_not_depend_on_the_size_stays() {
     for flags in [
         "gc-pause --lock postgres-for-update --fence off --set lease=30s",
-        "gc-pause --lock redis --fence cas --workload ledger --set lease=12s",
+        "gc-pause --lock redis --fence version --workload ledger --set lease=12s",
         "failover --lock etcd --fence off --set lease=5min",
         "clock-step --lock etcd --fence off --set lease=1min",
         "slow-downstream --lock redis --fence off --set lease=2min",
@@ -115,7 +115,7 @@ fn a_literal_size_gets_an_edit_instead_of_a_flag() {
 
 #[test]
 fn a_sweep_of_the_lease_is_inconclusive_and_a_sweep_of_the_fault_is_judged() {
-    let row = "gc-pause --lock redis --fence cas --workload ledger";
+    let row = "gc-pause --lock redis --fence version --workload ledger";
     let ran = gate(&format!("{row} --vary lease=10s,30s"));
     assert!(ran.code == 5 && ran.stdout.contains("INCONCLUSIVE at lease=30s"), "{}", ran.stdout);
     assert_eq!(gate(&format!("{row} --vary lease=10s,30s --set pause=40s")).code, 0);

@@ -109,7 +109,7 @@ fn the_table_shows_the_counts_of_the_json() {
 #[test]
 fn the_printed_commands_repeat_the_selected_rows() {
     let command =
-        "scenario gc-pause --lock raft --fence cas --workload invoice --seeds 2 --set pause=30s --all";
+        "scenario gc-pause --lock raft --fence version --workload invoice --seeds 2 --set pause=30s --all";
     let text = run(command).stdout.replace("\\\n", "");
     let printed: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix("  cargo run -- ")).collect();
     assert!(

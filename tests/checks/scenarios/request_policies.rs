@@ -222,8 +222,8 @@ fn a_token_that_redisson_reads_separately_can_be_that_of_the_successor() {
         parameters = { clients = 2, jobs = 1, lease = "10s", work = "5s" }
         faults = [{ kind = "pause", target = "waiter", at = { point = "after-acquire" }, duration = "12s" }]
     "#;
-    assert!(lost(body, "redisson-get-token", "read-write") > 0);
-    assert_eq!(lost(body, "redisson-fenced", "read-write"), 0);
+    assert!(lost(body, "redisson-get-token", "token") > 0);
+    assert_eq!(lost(body, "redisson-fenced", "token"), 0);
 }
 
 #[test]
@@ -374,7 +374,10 @@ fn timings_that_a_library_refuses_are_refused_in_its_name() {
             assert_eq!(run(format!("{command} --library {library} --set {accepted}")).code, 0, "{library}");
         }
     }
-    assert_eq!(run("hunt --seeds 1 --library shedlock-jdbc --fence cas --set renew=on".to_owned()).code, 0);
+    assert_eq!(
+        run("hunt --seeds 1 --library shedlock-jdbc --fence version --set renew=on".to_owned()).code,
+        0
+    );
     let scaled = run("scenario gc-pause --seeds 1 --library shedlock-jdbc --set renew=on".to_owned());
     assert!(scaled.code == 0 && scaled.stdout.contains("Only the model accepts"), "{}", scaled.stdout);
 }

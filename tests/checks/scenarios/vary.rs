@@ -201,7 +201,7 @@ fn the_boundary_lies_where_theory_puts_it() {
 #[test]
 fn a_phase_diagram_separates_lost_data_from_double_holders() {
     let ran = diagram(
-        "--lock redis --fence off --fence cas --vary pause=2s..24s/2s --vary lease=5s,10s,20s --seeds 5",
+        "--lock redis --fence off --fence version --vary pause=2s..24s/2s --vary lease=5s,10s,20s --seeds 5",
     );
     assert_eq!(ran.code, 0);
     let command = ran.stdout.lines().find_map(|line| Some(&line[line.find("replay ")?..])).unwrap();
@@ -223,7 +223,7 @@ fn a_phase_diagram_does_not_pass_untested_cells_or_rows() {
 #[test]
 fn the_report_has_a_cell_for_each_point() {
     let file = crate::support::scratch("sweep-page").join("sweep.html");
-    let flags = "scenario gc-pause --lock redis --fence off --fence cas --vary pause=1s,15s --vary lease=5s,10s,60s --seeds 3 --report";
+    let flags = "scenario gc-pause --lock redis --fence off --fence version --vary pause=1s,15s --vary lease=5s,10s,60s --seeds 3 --report";
     assert_eq!(fencepost(&flags.split(' ').chain(file.to_str()).collect::<Vec<_>>()).code, 0);
     let page = std::fs::read_to_string(file).unwrap();
     assert_eq!(

@@ -13,7 +13,7 @@ use fencepost_checker::history::CheckDepth;
 
 use super::{Library, OwnName, Refusal, names};
 use crate::base::policy::{FailedRenewal, Multiplexing, OwnerScope, UnansweredAcquire, Variation};
-use crate::catalogue::built_in;
+use crate::catalogue::BUILT_IN;
 use crate::client::lock::LockInfo;
 use crate::client::profile::Profile;
 
@@ -36,22 +36,25 @@ pub(super) fn all() -> Vec<Library> {
 }
 
 fn on(base: &str, (source, version): Source) -> Library {
-    // `LockInfo::profile` would look at the libraries, which do not exist yet.
-    let (base, inherited) =
-        built_in().find(|(lock, _)| lock.name == base).expect("a library runs on a built-in lock");
+    // `LOCKS` is built from the libraries.
+    let base = BUILT_IN
+        .iter()
+        .copied()
+        .flatten()
+        .find(|lock| lock.name == base)
+        .expect("a library runs on a built-in lock");
     let lock = LockInfo { tokens: false, check: CheckDepth::None, renews: false, ..*base };
     // The correction of the base lock is not one that the user of a library can apply.
-    let mut profile = Profile { base: Some(base), corrected: None, ..inherited };
+    let mut profile = Profile { base: Some(base), corrected: None, ..base.profile() };
     profile.requests.failed_renewal = FailedRenewal::Manual;
     Library {
-        lock,
+        lock: lock.with_profile(profile),
         base,
         defaults: Vec::new(),
         source,
         version,
         omits: "",
         measured: None,
-        profile,
         refusal: |_| None,
         own_names: &[],
         is_scheduler: false,
@@ -81,6 +84,13 @@ impl Library {
         Library { lock: LockInfo { name, summary, ..self.lock }, ..self }
     }
 
+    /// Changes the profile.
+    fn declares(self, change: impl FnOnce(&mut Profile)) -> Self {
+        let mut profile = self.lock.profile();
+        change(&mut profile);
+        Library { lock: self.lock.with_profile(profile), ..self }
+    }
+
     fn calls_settings(self, own_names: &'static [OwnName]) -> Self {
         Library { own_names, ..self }
     }
@@ -96,37 +106,32 @@ impl Library {
     }
 
     /// Renews after this fraction of the lease if the application turns renewal on.
-    fn may_renew_after(mut self, numerator: u32, denominator: u32) -> Self {
-        self.profile.renewal_interval = Some((numerator, denominator));
-        self
+    fn may_renew_after(self, numerator: u32, denominator: u32) -> Self {
+        self.declares(|profile| profile.renewal_interval = Some((numerator, denominator)))
     }
 
     /// States the timeout, the resends and the reaction to a broken connection.
-    fn driver(mut self, driver: drivers::Driver) -> Self {
-        let requests = &mut self.profile.requests;
-        (requests.timeout, requests.resends, requests.reconnect) = driver;
-        self
+    fn driver(self, driver: drivers::Driver) -> Self {
+        self.declares(|Profile { requests, .. }| {
+            (requests.timeout, requests.resends, requests.reconnect) = driver
+        })
     }
 
-    fn keepalive(mut self, keepalive: fencepost_sim::Keepalive) -> Self {
-        self.profile.requests.keepalive = Some(keepalive);
-        self
+    fn keepalive(self, keepalive: fencepost_sim::Keepalive) -> Self {
+        self.declares(|profile| profile.requests.keepalive = Some(keepalive))
     }
 
-    fn multiplexes(mut self, connection: Multiplexing) -> Self {
-        self.profile.requests.multiplexing = Some(connection);
-        self
+    fn multiplexes(self, connection: Multiplexing) -> Self {
+        self.declares(|profile| profile.requests.multiplexing = Some(connection))
     }
 
     /// Uses one owner value for this many attempts, and releases it after each that fails.
-    fn reuses_value(mut self, attempts: u32) -> Self {
-        self.profile.requests.attempts_per_call = attempts;
-        self.owner(OwnerScope::Call)
+    fn reuses_value(self, attempts: u32) -> Self {
+        self.declares(|profile| profile.requests.attempts_per_call = attempts).owner(OwnerScope::Call)
     }
 
-    fn renews_until_released(mut self) -> Self {
-        self.profile.requests.renews_until_released = true;
-        self
+    fn renews_until_released(self) -> Self {
+        self.declares(|profile| profile.requests.renews_until_released = true)
     }
 
     /// States the library's own validation of its settings.
@@ -134,36 +139,30 @@ impl Library {
         Library { refusal, ..self }
     }
 
-    fn failed_renewal(mut self, effect: FailedRenewal) -> Self {
-        self.profile.requests.failed_renewal = effect;
-        self
+    fn failed_renewal(self, effect: FailedRenewal) -> Self {
+        self.declares(|profile| profile.requests.failed_renewal = effect)
     }
 
-    fn unanswered_acquire(mut self, fate: UnansweredAcquire) -> Self {
-        self.profile.requests.unanswered_acquire = fate;
-        self
+    fn unanswered_acquire(self, fate: UnansweredAcquire) -> Self {
+        self.declares(|profile| profile.requests.unanswered_acquire = fate)
     }
 
-    fn owner(mut self, scope: OwnerScope) -> Self {
-        self.profile.requests.owner = scope;
-        self
+    fn owner(self, scope: OwnerScope) -> Self {
+        self.declares(|profile| profile.requests.owner = scope)
     }
 
     /// Draws the owner name once, and offers no way to set it.
-    fn random_identity(mut self) -> Self {
-        self.profile.has_random_identity = true;
-        self
+    fn random_identity(self) -> Self {
+        self.declares(|profile| profile.has_random_identity = true)
     }
 
     /// Runs its statements with Spring's `PROPAGATION_REQUIRES_NEW`.
-    fn own_transaction(mut self) -> Self {
-        self.profile.has_own_transaction = true;
-        self
+    fn own_transaction(self) -> Self {
+        self.declares(|profile| profile.has_own_transaction = true)
     }
 
-    fn varies(mut self, variation: Variation) -> Self {
-        self.profile.variation = Some(variation);
-        self
+    fn varies(self, variation: Variation) -> Self {
+        self.declares(|profile| profile.variation = Some(variation))
     }
 
     /// Names the behaviour that was measured on the real software.
@@ -171,26 +170,22 @@ impl Library {
         Library { measured: Some(what), ..self }
     }
 
-    fn awaits_replica(mut self) -> Self {
-        self.profile.requests.awaits_replica = true;
-        self
+    fn awaits_replica(self) -> Self {
+        self.declares(|profile| profile.requests.awaits_replica = true)
     }
 
-    fn reentrant(mut self) -> Self {
-        self.profile.is_reentrant = true;
-        self
+    fn reentrant(self) -> Self {
+        self.declares(|profile| profile.is_reentrant = true)
     }
 
     /// Names the library under the configuration that removes its defect.
-    fn corrected_by(mut self, library: &'static str) -> Self {
-        self.profile.corrected = Some(library);
-        self
+    fn corrected_by(self, library: &'static str) -> Self {
+        self.declares(|profile| profile.corrected = Some(library))
     }
 
     /// Names the library on a deployment with replicas.
-    fn replicated_as(mut self, library: &'static str) -> Self {
-        self.profile.replicated = Some(library);
-        self
+    fn replicated_as(self, library: &'static str) -> Self {
+        self.declares(|profile| profile.replicated = Some(library))
     }
 
     /// Keeps the base lock's reaction to a loss notification.
@@ -199,9 +194,8 @@ impl Library {
         self
     }
 
-    fn can_repeat_tokens(mut self) -> Self {
-        self.profile.has_unique_tokens = false;
-        self
+    fn can_repeat_tokens(self) -> Self {
+        self.declares(|profile| profile.has_unique_tokens = false)
     }
 
     fn has_tokens(mut self) -> Self {

@@ -5,7 +5,7 @@ use fencepost_checker::history::{FenceMode, RefuseReason};
 use super::{Fence, FenceInfo, Memory, Proof};
 
 pub(super) const INFO: FenceInfo = FenceInfo {
-    name: "cas",
+    name: "version",
     mode: FenceMode::Cas,
     summary: "rejects a write that is not based on the current version",
     rule: "checks versions instead of tokens (fence version, or compare-and-set): it rejects a write if the record \

@@ -1,4 +1,4 @@
-//! Flawed variants of the `read-write` fence.
+//! Flawed variants of the `token` fence.
 //!
 //! That fence is safe only if it persists the highest token, does so before a read returns, and orders
 //! requests with the same token. Each variant drops one of these conditions. The fourth, unique tokens, is up
@@ -20,7 +20,7 @@ enum Flaw {
 struct Flawed(Flaw);
 
 pub(super) const IN_MEMORY: FenceInfo = FenceInfo {
-    name: "read-write-in-memory",
+    name: "token-in-memory",
     mode: FenceMode::ReadWriteInMemory,
     summary: "checks tokens, with a bug: a restart loses the highest token",
     rule: "has a fence with a bug (fence token-in-memory): reads and writes carry a token, and it \
@@ -31,7 +31,7 @@ pub(super) const IN_MEMORY: FenceInfo = FenceInfo {
 };
 
 pub(super) const LAZY: FenceInfo = FenceInfo {
-    name: "read-write-lazy",
+    name: "token-lazy",
     mode: FenceMode::ReadWriteLazy,
     summary: "checks tokens, with a bug: a read returns before its token is durable",
     rule: "has a fence with a bug (fence token-lazy): reads and writes carry a token, and it rejects \
@@ -42,7 +42,7 @@ pub(super) const LAZY: FenceInfo = FenceInfo {
 };
 
 pub(super) const UNNUMBERED: FenceInfo = FenceInfo {
-    name: "read-write-unnumbered",
+    name: "token-unnumbered",
     mode: FenceMode::ReadWriteUnnumbered,
     summary: "checks tokens, but not the order within one: unsafe if a holder writes twice",
     rule: "has a fence (fence token-unnumbered): reads and writes carry a token, and it rejects any \

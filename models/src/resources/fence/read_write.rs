@@ -6,7 +6,7 @@ use fencepost_checker::history::{FenceMode, RefuseReason};
 use super::{Fence, FenceInfo, Memory, Proof};
 
 pub(super) const INFO: FenceInfo = FenceInfo {
-    name: "read-write",
+    name: "token",
     mode: FenceMode::ReadWrite,
     summary: "rejects a read or write whose token is below the highest seen",
     rule: "has a fence (fence token): reads and writes carry a token, and it rejects any token below \

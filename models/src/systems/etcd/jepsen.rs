@@ -47,6 +47,7 @@ const FAMILY: Family = Family {
     name: "etcd-jepsen",
     fault_targets: &FAULT_TARGETS,
     settings: &[COUNT, FSYNC, WITHOUT_KEEPALIVE],
+    profile,
     run: run_with::<OneServerEach>,
 };
 

@@ -34,6 +34,7 @@ pub(super) const FAMILY: Family = Family {
         }])
     },
     settings: &[WAIT_TIMEOUT, KEEPALIVE],
+    profile: super::profile,
     run: run_with::<Galera>,
 };
 

@@ -101,6 +101,7 @@ pub(super) const FAMILY: Family = Family {
         REQUEST_TIMEOUT,
         OWNER_SCOPE,
     ],
+    profile: super::profile,
     run: run_with::<Replicated>,
 };
 

@@ -161,6 +161,7 @@ const fn lock(
         tokens: is_lease,
         check,
         renews: is_lease,
+        profile: None,
         misuse: None,
         data,
     };

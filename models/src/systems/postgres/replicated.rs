@@ -82,6 +82,7 @@ pub(super) const FAMILY: Family = Family {
         OWNER_SCOPE,
         START_TIMEOUT,
     ],
+    profile: super::profile,
     run: run_with::<PostgresPatroni>,
 };
 

@@ -82,6 +82,7 @@ const FAMILY: Family = Family {
         super::memory::SETTINGS,
         requests::SETTINGS
     ],
+    profile,
     run: run_with::<Group<Cluster>>,
 };
 

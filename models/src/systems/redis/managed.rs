@@ -81,6 +81,7 @@ const MANAGED: Family = Family {
         super::memory::SETTINGS,
         requests::SETTINGS
     ],
+    profile,
     run: run_with::<Group<Managed>>,
 };
 

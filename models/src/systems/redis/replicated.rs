@@ -61,6 +61,7 @@ const FAMILY: Family = Family {
         super::memory::SETTINGS,
         requests::SETTINGS
     ],
+    profile: super::profile::sentinel,
     run: run_with::<Group<Monitored>>,
 };
 

@@ -7,9 +7,8 @@ use fencepost_reports::document::Block;
 use fencepost_reports::page::parts::{Headline, document};
 use fencepost_reports::wording::enumeration;
 use fencepost_scenarios::Example;
-use fencepost_scenarios::definition::fence_names::labelled;
+use fencepost_scenarios::example::shrink::Case;
 use fencepost_scenarios::page::pair::Pair;
-use fencepost_scenarios::page::shrink::Case;
 use fencepost_scenarios::screen::grouping::group;
 
 use crate::hunt::report::{coverage_terms, path, section, subject, title, verdict};
@@ -25,7 +24,7 @@ pub fn page(report: &Report, saved_in: Option<&Path>, program: &Program) -> Stri
         let case = case(example, &path).filter(|_| !is_outdated);
         let pair = case.and_then(|case| Pair::new(&case, &[], &format!("f{number}"), program));
         let fix = pair.as_ref().and_then(|pair| pair.fix.as_ref());
-        fixes.push((fix.map_or("none".to_owned(), labelled), number.to_string()));
+        fixes.push((fix.map_or("none".to_owned(), ToString::to_string), number.to_string()));
 
         let outdated = "The current models do not reproduce this run, so it has no timeline.";
         let run = if is_outdated {

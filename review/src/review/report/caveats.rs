@@ -5,8 +5,8 @@ use fencepost_models::catalogue::Library;
 use fencepost_reports::document::Term;
 use fencepost_reports::numbers::{exact, long_time};
 use fencepost_reports::wording::{listed, unbroken};
-use fencepost_scenarios::advice::remedy::Cause;
 use fencepost_scenarios::design::{self, Design};
+use fencepost_scenarios::failure::entries::unobtained;
 use fencepost_scenarios::screen::grouping::group;
 use fencepost_scenarios::verdict::Claim;
 use fencepost_scenarios::verdict::server_loss::replicated;
@@ -266,7 +266,10 @@ fn hangs(assessment: &Assessment) -> impl Iterator<Item = String> {
 fn open_transaction(assessment: &Assessment) -> Option<String> {
     let (lock, parameters) = (assessment.design.row().lock, assessment.design.parameters());
     let is_tested = assessment.tested_death_mid_operation
-        || assessment.outage_remedy.as_ref().is_some_and(|remedy| remedy.cause == Cause::OpenTransaction);
+        || assessment
+            .outage_remedy
+            .as_ref()
+            .is_some_and(|remedy| remedy.cause.is(&unobtained::STALLED_TRANSACTION));
     if assessment.lease_ns == 0 || is_tested {
         return None;
     }

@@ -14,6 +14,7 @@ use fencepost_scenarios::advice::remedy::Cause;
 use fencepost_scenarios::definition::expectation::Count;
 use fencepost_scenarios::design::Test;
 use fencepost_scenarios::failure::checks::Check;
+use fencepost_scenarios::failure::entries::{ownership, schedule, server};
 use fencepost_scenarios::failure::{self, views};
 use fencepost_scenarios::screen::conclusion::either;
 use fencepost_scenarios::screen::grouping::group;
@@ -28,7 +29,7 @@ use crate::review::{Assessment, Defect, FaultTest, Outcome};
 pub(super) fn lock_defect(assessment: &Assessment) -> Option<String> {
     Some(match diagnosis::lock_defect(assessment)? {
         LockDefect::Known(defect) => format!("{} {}", defect.cause, defect.correction),
-        LockDefect::EvictedCounter => views::cure(Cause::EvictedCounter, "token")?,
+        LockDefect::EvictedCounter => views::cure(Cause::Entry(&server::EVICTED_COUNTER), "token")?,
         LockDefect::TrustsClocks => {
             "The lock trusts its clients' clocks, so a wrong one lets a client take over a held lock."
                 .to_owned()
@@ -38,7 +39,7 @@ pub(super) fn lock_defect(assessment: &Assessment) -> Option<String> {
             let usual = (check != Check::Exclusion).then(|| check.repair().to_owned());
             let repair = cause.and_then(|cause| views::cure(cause, "grant")).or(usual);
             // The checker's blame would suggest that the lock lacks an owner check.
-            let reuse = cause.filter(|cause| *cause == Cause::ReusedOwner).and_then(views::describe);
+            let reuse = cause.filter(|cause| cause.is(&ownership::REUSED_OWNER)).and_then(views::describe);
             let defect = reuse.map_or_else(|| format!(" ({}).", finding.cause), |reuse| format!(". {reuse}"));
             format!("The lock has a defect{defect}{}", appended(repair))
         }
@@ -207,7 +208,8 @@ fn corruption_cause(assessment: &Assessment, test: &FaultTest, is_write_lost: bo
     if is_write_lost {
         let is_evicted = assessment.witnesses.iter().any(|witness| {
             witness.test == Some(test.test().name())
-                && diagnosis::cause_of(assessment, &witness.counterexample) == Some(Cause::DeletedData)
+                && diagnosis::cause_of(assessment, &witness.counterexample)
+                    == Some(Cause::Entry(&server::DELETED_DATA))
         });
         return match is_evicted {
             true => ", because Redis evicts the data once it has been idle for long enough".to_owned(),
@@ -257,10 +259,12 @@ fn searched_corruption(assessment: &Assessment) -> String {
         Some(Cause::RepeatedTick { .. }) => {
             " A node that is late, or whose clock is behind, runs a finished job again."
         }
-        Some(cause @ Cause::UnalignedSchedule) => {
+        Some(cause) if cause.is(&schedule::UNALIGNED) => {
             &format!(" {}", cause_without_fault(cause).unwrap_or_default())
         }
-        Some(Cause::DeletedData) => " Redis evicts the data once it has been idle for long enough.",
+        Some(cause) if cause.is(&server::DELETED_DATA) => {
+            " Redis evicts the data once it has been idle for long enough."
+        }
         _ => &fence_gap(assessment)
             .map(|clause| format!(" The fence fails because {clause}."))
             .unwrap_or_default(),

@@ -6,7 +6,6 @@
 use fencepost_reports::document::{Block, Row, Section};
 use fencepost_reports::render;
 use fencepost_reports::signal::Label;
-use fencepost_scenarios::definition::fence_names::labelled;
 use fencepost_scenarios::design::Design;
 
 use super::{Sizing, Summary, answer, caveats, changes, findings, gate_note, proof, sizing, table, title};
@@ -99,7 +98,7 @@ impl Summary<'_> {
         let mut commands = findings::commands(review, self.program);
         commands.push((
             "Repeat these tests",
-            format!("{} review {}", self.program, labelled(&review.original.design.flags())),
+            format!("{} review {}", self.program, review.original.design.flags()),
         ));
         let evidence = vec![Block::Terms(findings::evidence(review)), Block::Commands(commands)];
         [

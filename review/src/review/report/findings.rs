@@ -5,11 +5,10 @@ use fencepost_reports::document::Term;
 use fencepost_reports::exit::Exit;
 use fencepost_reports::numbers::grouped;
 use fencepost_reports::wording::listed;
+use fencepost_scenarios::advice::instruction;
 use fencepost_scenarios::definition::fault::telling::in_full;
-use fencepost_scenarios::definition::fence_names::labelled;
 use fencepost_scenarios::output::command_line;
 use fencepost_scenarios::screen::grouping::group;
-use fencepost_scenarios::story::instruction;
 use fencepost_scenarios::verdict::nature::Nature;
 
 use super::{answer, changes, table};
@@ -181,13 +180,13 @@ pub(crate) fn failure_command(review: &Review, program: &Program) -> Option<(&'s
         ),
         _ if has_outage || original.counterexamples().next().is_some() => (
             "Save the failures as scenario files, which `replay` narrates",
-            format!("{program} review {} --save failures", labelled(&original.design.flags())),
+            format!("{program} review {} --save failures", original.design.flags()),
         ),
         _ if original.hunt_broke_tokens => (
             "Find the bad token again",
             format!(
                 "{program} hunt {} --property contract --seeds {}",
-                labelled(&original.design.hunt_flags()),
+                original.design.hunt_flags(),
                 original.trials
             ),
         ),
@@ -197,7 +196,7 @@ pub(crate) fn failure_command(review: &Review, program: &Program) -> Option<(&'s
 
 /// Returns the command that runs the full hunt on a design that has no failure left.
 pub(crate) fn hunt_command(review: &Review, program: &Program) -> Option<(&'static str, String)> {
-    let command = format!("{program} hunt {}", labelled(&review.best().design.hunt_flags()));
+    let command = format!("{program} hunt {}", review.best().design.hunt_flags());
     let purpose =
         if review.fix.is_some() { "Test the fix with a longer search" } else { "Search for longer" };
     (!review.best().needs_fix()).then_some((purpose, command))

@@ -12,7 +12,7 @@ impl Summary<'_> {
         let position =
             |ranked: &review::Review| self.reviews.iter().position(|other| std::ptr::eq(other, ranked));
         let document = json!({
-            "schema": "fencepost.review/1",
+            "schema": "fencepost.review/2",
             "exit_code": exit.code(),
             "recommended": review::recommended(self.reviews).map(|chosen| chosen.best().design.flags()),
             "ranking": Value::from_iter(review::ranked(self.reviews).into_iter().filter_map(position)),

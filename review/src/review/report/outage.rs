@@ -5,13 +5,14 @@
 
 use fencepost_reports::numbers::exact;
 use fencepost_reports::wording::listed;
+use fencepost_scenarios::advice::instruction;
 use fencepost_scenarios::advice::remedy::Cause;
 use fencepost_scenarios::design::Test;
 use fencepost_scenarios::design::outage::Outage;
+use fencepost_scenarios::failure::entries::{held, ownership, unobtained};
 use fencepost_scenarios::failure::views::describe;
 use fencepost_scenarios::file::change::Change;
 use fencepost_scenarios::story::cause::needs;
-use fencepost_scenarios::story::instruction;
 use fencepost_scenarios::story::stall::wait;
 use fencepost_scenarios::verdict::server_loss::ServerLoss;
 use fencepost_scenarios::verdict::{Keeper, Lapse, stuck_runs};
@@ -102,15 +103,18 @@ fn mechanism(assessment: &Assessment) -> String {
     let worst = assessment.outages().into_iter().max_by_key(|(_, outage)| *outage);
     let needs_dead_server = assessment.stall().is_none()
         && worst.is_some_and(|(test, outage)| outage.is_open && test.and_then(|test| test.loss()).is_some());
-    if needs_dead_server && !matches!(remedy.cause, Cause::MissingReplica | Cause::Known(_)) {
+    if needs_dead_server
+        && !remedy.cause.is(&unobtained::MISSING_REPLICA)
+        && !matches!(remedy.cause, Cause::Known(_))
+    {
         return String::new();
     }
     let blocker = remedy.stall.as_ref().and_then(|stall| stall.blocker);
     let text = match (remedy.cause, blocker.map(|blocker| (blocker.lapse, blocker.keeper))) {
-        (Cause::AwaitedExpiry, Some((Lapse::ReleaseUndone, _))) => {
+        (cause, Some((Lapse::ReleaseUndone, _))) if cause.is(&held::AWAITED_EXPIRY) => {
             "The server loses a release, so the other clients wait for that lease to expire."
         }
-        (Cause::AwaitedExpiry, Some((_, Keeper::Lease(ns)))) => {
+        (cause, Some((_, Keeper::Lease(ns)))) if cause.is(&held::AWAITED_EXPIRY) => {
             let profile = assessment.design.row().lock.profile();
             let failover = profile.failover_setting.map(|(name, _)| name);
             let is_failover =
@@ -128,13 +132,15 @@ fn mechanism(assessment: &Assessment) -> String {
                 exact(ns as i64)
             );
         }
-        (Cause::AwaitedExpiry, _) => "An unused grant stays in force for longer than its lease.",
-        (Cause::OrphanRenewal, Some((Lapse::Unclaimed, _))) => {
+        (cause, _) if cause.is(&held::AWAITED_EXPIRY) => {
+            "An unused grant stays in force for longer than its lease."
+        }
+        (cause, Some((Lapse::Unclaimed, _))) if cause.is(&held::ORPHAN_RENEWAL) => {
             "The client's watchdog keeps renewing a grant that the application never received."
         }
-        (Cause::PooledSession, _) => describe(Cause::OtherConnection).unwrap_or_default(),
+        (cause, _) if cause.is(&ownership::POOLER) => held::OTHER_CONNECTION.description,
         (Cause::NotRenewed { .. }, _) => "The lease is not renewed, so each attempt at the job is aborted.",
-        (Cause::Unavailable, _) if assessment.stall().is_none() => {
+        (cause, _) if cause.is(&unobtained::UNAVAILABLE) && assessment.stall().is_none() => {
             "In that time, no client reaches a server that can grant the lock."
         }
         (cause, _) => return describe(cause).map(|text| format!(" {text}")).unwrap_or_default(),

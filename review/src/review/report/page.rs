@@ -5,8 +5,8 @@ mod lease_chart;
 use fencepost_input::shell::Program;
 use fencepost_reports::document::Block;
 use fencepost_reports::page::parts::{Headline, Page};
+use fencepost_scenarios::example::shrink::Case;
 use fencepost_scenarios::page::pair::{Pair, Simulation};
-use fencepost_scenarios::page::shrink::Case;
 
 use crate::review::report::{Sizing, Summary, answer, changes, table};
 use crate::review::{self, Failure, Review};

@@ -8,8 +8,10 @@ use fencepost_models::workload::Pace;
 use fencepost_reports::document::{Block, Section, Term};
 use fencepost_reports::numbers::{counted, exact};
 use fencepost_reports::wording::{capitalised, unbroken};
+use fencepost_scenarios::advice::instruction;
 use fencepost_scenarios::advice::remedy::Cause;
 use fencepost_scenarios::failure::Removal;
+use fencepost_scenarios::failure::entries::schedule;
 use fencepost_scenarios::failure::incident::Symptom;
 use fencepost_scenarios::failure::question::{Answer, LockState};
 use fencepost_scenarios::failure::reproduction::{Effect, Fix, Reproduction};
@@ -19,7 +21,6 @@ use fencepost_scenarios::failure::wording::{Context, Wording};
 use fencepost_scenarios::file::change::Change;
 use fencepost_scenarios::screen::grouping::group;
 use fencepost_scenarios::story::cause::needs;
-use fencepost_scenarios::story::instruction;
 
 use super::time;
 use crate::review::report::changes;
@@ -247,7 +248,7 @@ impl CauseText<'_> {
             Change::Set("lease", _) if !self.is_outage() => format!(
                 "{action}, which is twice the longest job (a longer one breaks it again, and a crash blocks the lock for as long)"
             ),
-            Change::Set("lock_at_least", _) if mechanism != Some(Cause::UnalignedSchedule) => {
+            Change::Set("lock_at_least", _) if mechanism != Some(Cause::Entry(&schedule::UNALIGNED)) => {
                 let lease = if self.diagnosis.lease_ns > 0 { "the lease and " } else { "" };
                 format!(
                     "{action} (which covers only this delay: choose more, but less than {lease}the job's interval)"
@@ -278,8 +279,7 @@ impl CauseText<'_> {
     /// Says what is left if no change has helped.
     fn last_resort(&self, run: &Reproduction) -> String {
         // These two only say that the wait ends, so they suggest no cure.
-        let mechanism =
-            run.mechanism.filter(|cause| !matches!(cause, Cause::AwaitedExpiry | Cause::Unavailable));
+        let mechanism = run.mechanism.filter(|cause| !cause.is_wait());
         let advice = match mechanism.and_then(|cause| cure(cause, "grant")) {
             Some(cure) if self.is_outage() || self.suspect.is_design() => cure,
             _ => self.filled(self.wording().fix),

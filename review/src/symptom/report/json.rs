@@ -34,7 +34,7 @@ impl IncidentReport<'_> {
         let shortlist = observation.shortlist();
         let fitting: Value = shortlist.causes().iter().map(|suspect| suspect.failure.name).collect();
         let document = json!({
-            "schema": "fencepost.diagnosis/1",
+            "schema": "fencepost.diagnosis/2",
             "exit_code": diagnosis.exit().code(),
             "flags": diagnosis.design.flags(),
             "symptom": incident.symptom.name(),

@@ -25,6 +25,7 @@ use fencepost_models::workload::Pace;
 use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
 use crate::advice::safeguards::no_idle_limit;
 use crate::execution::liveness::allowance::timer;
+use crate::failure::entries::{expiry, ownership, schedule};
 use crate::file::change::Change;
 use crate::verdict::Case;
 
@@ -50,7 +51,9 @@ pub(super) fn bug(case: &Case<'_>, finding: &Finding, culprit: WorkerId, bug: Cl
         return diagnosis;
     }
     if began_after_rollback(case, finding) {
-        return Diagnosis::new(Cause::RolledBack).with(corrected(case)).with(fences(case, finding, &SOUND));
+        return Diagnosis::of(&ownership::ROLLED_BACK)
+            .with(corrected(case))
+            .with(fences(case, finding, &SOUND));
     }
     let worker = case.header.workers.get(culprit.0 as usize);
     let retries = worker.is_some_and(|worker| worker.retry != RetryPolicy::Never);
@@ -75,12 +78,12 @@ pub(super) fn bug(case: &Case<'_>, finding: &Finding, culprit: WorkerId, bug: Cl
             blamed.with(repaired_fence(case, finding)).with(no_retries).with(corrected(case))
         }
         ClientBug::ExtendedAnothersTenure if case.is_takeover(finding) => {
-            Diagnosis::new(Cause::Takeover).with(corrected(case))
+            Diagnosis::of(&ownership::TAKEOVER).with(corrected(case))
         }
         ClientBug::EndedAnothersTenure | ClientBug::ExtendedAnothersTenure
             if hit_own_grant(case, finding, culprit) =>
         {
-            Diagnosis::new(Cause::ReusedOwner).with(corrected(case)).with(fences(case, finding, &SOUND))
+            Diagnosis::of(&ownership::REUSED_OWNER).with(corrected(case)).with(fences(case, finding, &SOUND))
         }
         // An error of milliseconds in the lease is not the cause if the work takes longer than the whole
         // lease.
@@ -129,7 +132,7 @@ fn hit_own_grant(case: &Case<'_>, finding: &Finding, culprit: WorkerId) -> bool 
 /// Proposes an owner name for each process, if all clients have the same one.
 pub(super) fn shared_owner(case: &Case<'_>) -> Option<Diagnosis> {
     let is_shared = case.run?.config.request_policy().owner == OwnerScope::Shared;
-    let diagnosis = is_shared.then(|| Diagnosis::new(Cause::SharedOwner))?;
+    let diagnosis = is_shared.then(|| Diagnosis::of(&ownership::SHARED_IDENTITY))?;
     Some(match case.parameter("owner_scope") {
         Some("shared") => diagnosis.set("owner_scope", "process"),
         _ => diagnosis.with(corrected(case)),
@@ -151,7 +154,7 @@ pub(super) fn pin_session(case: &Case<'_>) -> Diagnosis {
         |profile: Profile| profile.has_pooler && profile.lifetime == Lifetime::Transaction;
     let per_transaction =
         catalogue::built_in_locks().find(|lock| is_per_transaction(lock.profile())).map(Change::Lock);
-    Diagnosis::new(Cause::PooledSession).with(case.against(Hazard::SharedSession)).with(per_transaction)
+    Diagnosis::of(&ownership::POOLER).with(case.against(Hazard::SharedSession)).with(per_transaction)
 }
 
 /// Returns `true` if the clients reach the lock service through a connection pooler.
@@ -177,7 +180,7 @@ fn unaligned_schedule(case: &Case<'_>, finding: &Finding) -> Option<Diagnosis> {
     // The lock cannot be kept for longer than its lease.
     let is_lease_short = case.is_lease(finding.lock) && config.lease < least;
     let hold = if is_lease_short { Change::All(vec![lease, hold]) } else { hold };
-    Some(Diagnosis::new(Cause::UnalignedSchedule).with(aligned).with([hold]).with(fences(case, finding, &[])))
+    Some(Diagnosis::of(&schedule::UNALIGNED).with(aligned).with([hold]).with(fences(case, finding, &[])))
 }
 
 /// Diagnoses a client whose clock is behind, so that it finds the lock free and repeats a tick. It proposes a
@@ -224,15 +227,15 @@ fn missed_deadline(case: &Case<'_>, finding: &Finding, worker: Option<&Worker>, 
             Diagnosis::new(Cause::Misuse(misuse)).with(timer).with(corrected(case))
         }
         None if !renews(case) => outlast_the_work(case),
-        None if check == CheckDepth::None => Diagnosis::new(Cause::RenewalFailed),
+        None if check == CheckDepth::None => Diagnosis::of(&expiry::RENEWALS_FAIL),
         None if check == CheckDepth::BeforeWrite && bug == ClientBug::Overstayed => {
-            Diagnosis::new(Cause::NoTimer).set("deadline_check", "timer").with(corrected(case))
+            Diagnosis::of(&expiry::NO_TIMER).set("deadline_check", "timer").with(corrected(case))
         }
         None => {
             // client-go's release postpones the stop.
             let releases = case.run.is_some_and(|run| run.config.releases_on_sigterm());
             let no_release = releases.then(|| Change::Set("on_sigterm", "exit".to_owned()));
-            Diagnosis::new(Cause::LateStop).with(no_release).with(corrected(case))
+            Diagnosis::of(&expiry::LATE_STOP).with(no_release).with(corrected(case))
         }
     };
     // A client without a check gets one, unless its jobs outlast the lease. A check alone would abort such a
@@ -271,7 +274,7 @@ pub(super) fn keep_session(case: &Case<'_>) -> Diagnosis {
         })
     };
     let longer = case.idle_setting().filter(is_too_short).and_then(|name| beyond_work(case, name));
-    Diagnosis::new(Cause::SessionEnded).with(longer).with(no_limit).with(corrected(case))
+    Diagnosis::of(&expiry::IDLE_CONNECTION).with(longer).with(no_limit).with(corrected(case))
 }
 
 /// Diagnoses a lease that is not renewed. It proposes renewals, and a longer lease unless every job fits.

@@ -18,6 +18,7 @@ use fencepost_models::recording::notes::{Note, Notes};
 
 use super::{Cause, Diagnosis, corrected, fences, repaired_fence};
 use crate::advice::safeguards::separate_data;
+use crate::failure::entries::server;
 use crate::file::change::Change;
 use crate::verdict::Case;
 use crate::verdict::safeguards::durable_variant;
@@ -29,14 +30,14 @@ pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -
     // Collecting them runs the simulation again.
     let notes = LazyCell::new(|| case.notes());
     let diagnosis = match fault {
-        ServiceFault::EarlyEnd(_) if is_due_to_clock(case, finding) => Diagnosis::new(Cause::ServerClock),
+        ServiceFault::EarlyEnd(_) if is_due_to_clock(case, finding) => Diagnosis::of(&server::SERVER_CLOCK),
         ServiceFault::EarlyEnd(EndCause::Forgotten) if is_session => {
-            Diagnosis::new(Cause::SessionForgotten).with(corrected(case))
+            Diagnosis::of(&server::SESSION_FORGOTTEN).with(corrected(case))
         }
         ServiceFault::EarlyEnd(EndCause::Forgotten) | ServiceFault::DoubleGrant
             if is_lost_in_migration(case, finding, &notes) =>
         {
-            Diagnosis::new(Cause::InterruptedMigration).with(case.against(Hazard::SplitBrain))
+            Diagnosis::of(&server::INTERRUPTED_MIGRATION).with(case.against(Hazard::SplitBrain))
         }
         ServiceFault::EarlyEnd(EndCause::Forgotten) => lost_state(case, finding, &notes),
         ServiceFault::DoubleGrant => blamed.with(case.against(Hazard::SplitBrain)).with(waiting_lock(case)),
@@ -46,12 +47,12 @@ pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -
             // A lock-delay of one lease keeps others out for as long as the holder may still believe.
             let lease = case.parameter("lease").unwrap_or_default();
             let delay = case.model().and_then(|lock| lock.profile().expiry_setting);
-            Diagnosis::new(Cause::HealthCheck)
+            Diagnosis::of(&server::HEALTH_CHECK)
                 .with(case.against(Hazard::FailedHealthCheck))
                 .with(delay.map(|name| Change::Set(name, lease.to_owned())))
         }
         ServiceFault::EarlyEnd(EndCause::Evicted) if notes.has(Note::Flush, ..=finding.time_ns) => {
-            Diagnosis::new(Cause::Flushed)
+            Diagnosis::of(&server::FLUSH)
         }
         ServiceFault::EarlyEnd(EndCause::Evicted) => blamed.with(case.against(Hazard::FullMemory)),
         ServiceFault::EarlyEnd(_) | ServiceFault::BrokenDelay | ServiceFault::FalseOk => {
@@ -75,7 +76,7 @@ pub(super) fn resource(case: &Case<'_>, finding: &Finding, fault: ResourceFault)
         ResourceFault::LostWrite if is_in_service => {
             let notes = case.notes();
             let diagnosis = match notes.has(Note::DeletedLedger, finding.time_ns..=finding.time_ns) {
-                true => Diagnosis::new(Cause::DeletedData).with(case.against(Hazard::EvictedData)),
+                true => Diagnosis::of(&server::DELETED_DATA).with(case.against(Hazard::EvictedData)),
                 false => lost_state(case, finding, &notes),
             };
             diagnosis.with(is_shared.then(separate_data))
@@ -118,7 +119,7 @@ fn lost_state(case: &Case<'_>, finding: &Finding, notes: &Notes) -> Diagnosis {
         _ => None,
     });
     if last_end.is_some_and(|(time_ns, server)| notes.at(time_ns, server) == Some(Note::AbandonedSlotMove)) {
-        return Diagnosis::new(Cause::AbandonedMigration).with(case.against(Hazard::StrandedKey));
+        return Diagnosis::of(&server::ABANDONED_MIGRATION).with(case.against(Hazard::StrandedKey));
     }
     // A grant that ends at the latest promoted server was lost after the failover, which is then not its
     // cause.
@@ -140,25 +141,28 @@ fn lost_in_failover(case: &Case<'_>) -> Option<Diagnosis> {
     let is_synchronous = case.waits_for_replica();
     if is_synchronous && safeguards.is_exposed_to(Hazard::UnsyncedReplica) {
         return Some(
-            Diagnosis::new(Cause::UnsyncedReplica).with(safeguards.against(Hazard::UnsyncedReplica)),
+            Diagnosis::of(&server::UNSYNCED_REPLICA).with(safeguards.against(Hazard::UnsyncedReplica)),
         );
     }
     let is_partly_synchronous = !is_synchronous && safeguards.addresses(Hazard::AsyncReplication);
-    let cause =
-        if is_partly_synchronous { Cause::PartlySynchronous } else { Cause::Failover { is_synchronous } };
+    let cause = match (is_partly_synchronous, is_synchronous) {
+        (true, _) => &server::PARTLY_SYNCHRONOUS,
+        (false, true) => &server::SYNCHRONOUS_FAILOVER,
+        (false, false) => &server::FAILOVER,
+    };
     // Refusing writes without a replica is the second step, once commits wait for one at all.
     let first_step = safeguards.against(Hazard::AsyncReplication);
     let changes = if first_step.is_empty() { safeguards.against(Hazard::LonePrimary) } else { first_step };
-    Some(Diagnosis::new(cause).with(changes).with(waiting_lock(case)))
+    Some(Diagnosis::of(cause).with(changes).with(waiting_lock(case)))
 }
 
 /// Diagnoses a server that lost acknowledged state by itself.
 fn lost_in_crash(case: &Case<'_>) -> Diagnosis {
     match case.against(Hazard::Crash) {
         changes if changes.is_empty() => {
-            Diagnosis::new(Cause::NotDurable).with(case.against(Hazard::ServerBug)).with(corrected(case))
+            Diagnosis::of(&server::NOT_DURABLE).with(case.against(Hazard::ServerBug)).with(corrected(case))
         }
-        changes => Diagnosis::new(Cause::Unsynced).with(changes),
+        changes => Diagnosis::of(&server::SERVER_RESTART).with(changes),
     }
 }
 
@@ -179,9 +183,11 @@ fn waiting_lock(case: &Case<'_>) -> Option<Change> {
 fn broken_storage(case: &Case<'_>, finding: &Finding, is_in_service: bool) -> Option<Cause> {
     let is_resource = |node: NodeId| NodeRole::of(case.header, node) == NodeRole::Ledger;
     case.suspects_until(finding.time_ns).find_map(|fault| match fault {
-        Nemesis::Restore { node, .. } if is_resource(*node) != is_in_service => Some(Cause::RestoredBackup),
+        Nemesis::Restore { node, .. } if is_resource(*node) != is_in_service => {
+            Some(Cause::Entry(&server::RESTORED_BACKUP))
+        }
         Nemesis::Disk { node, lies: true, .. } if is_resource(*node) != is_in_service => {
-            Some(Cause::LyingDisk)
+            Some(Cause::Entry(&server::LYING_DISK))
         }
         _ => None,
     })

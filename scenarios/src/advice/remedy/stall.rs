@@ -28,6 +28,7 @@ use super::{Cause, Diagnosis, client, corrected};
 use crate::definition::fault::scene::is_client;
 use crate::execution::liveness::allowance::{startup, timer};
 use crate::execution::row::Recovery;
+use crate::failure::entries::{held, ownership, unobtained};
 use crate::file::change::Change;
 use crate::verdict::trial::Goal;
 use crate::verdict::{Blocker, Case, Keeper, Lapse, Stall};
@@ -57,7 +58,7 @@ pub(super) fn diagnose(case: &Case<'_>) -> Option<(Diagnosis, Option<Stall>)> {
     }
     // The token counter has gone back, so it must become durable, or the fence must do without it.
     if (is_livelock || is_unfinished) && is_fenced_out(case) {
-        let durable = Diagnosis::new(Cause::FencedOut).with(durability(case));
+        let durable = Diagnosis::of(&unobtained::FENCED_OUT).with(durability(case));
         return Some((durable.with(corrected(case)).with([Change::Fence(FenceMode::Cas)]), None));
     }
     // A client kept the lock after its last job. Only renewals or an open session keep a lock for good.
@@ -84,12 +85,12 @@ pub(super) fn diagnose(case: &Case<'_>) -> Option<(Diagnosis, Option<Stall>)> {
             let diagnosis = unused(case, blocker.keeper, blocker.lapse);
             if is_disrupted { with_failover(case, diagnosis) } else { diagnosis }
         }
-        Some(None) if is_clock_behind(case) => Diagnosis::new(Cause::ClockBehind).with(corrected(case)),
+        Some(None) if is_clock_behind(case) => Diagnosis::of(&ownership::CLIENT_CLOCK).with(corrected(case)),
         Some(None) if stall.as_ref().is_some_and(|stall| are_waiters_blocked(case, stall)) => {
             // Any limit makes a waiter drop its dead connection and try again.
             let limit =
                 if case.is_lease(None) { set("request_timeout", "30s") } else { set("give_up_after", "15s") };
-            Diagnosis::new(Cause::BlockedWaiters).with([limit])
+            Diagnosis::of(&unobtained::BLOCKED_WAITERS).with([limit])
         }
         Some(_) => unconfirmed.unwrap_or_else(|| unavailable(case)),
         None => unconfirmed?,
@@ -104,11 +105,13 @@ fn refusing_server(case: &Case<'_>, stall: &Stall) -> Option<Diagnosis> {
     let loading_ns = startup(config, case.header, case.until(to_ns))
         .map_or(0, |loading| loading.end.min(to_ns).saturating_sub(loading.start.max(from_ns)));
     if loading_ns > stall.outage.duration_ns() / 2 {
-        return Some(Diagnosis::new(Cause::SlowStartup).set(config.lock.profile().startup_setting?, "0s"));
+        return Some(
+            Diagnosis::of(&unobtained::SLOW_STARTUP).set(config.lock.profile().startup_setting?, "0s"),
+        );
     }
     let may_be_full = stall.is_open && stall.blocker.is_none() && case.is_exposed_to(Hazard::FullMemory);
     (may_be_full && case.notes().has(Note::FullMemory, from_ns..=to_ns))
-        .then(|| Diagnosis::new(Cause::FullMemory).with(case.against(Hazard::FullMemory)))
+        .then(|| Diagnosis::of(&unobtained::FULL_MEMORY).with(case.against(Hazard::FullMemory)))
 }
 
 /// Proposes the settings with which acknowledged writes survive a crash and a failover.
@@ -211,22 +214,22 @@ fn unused(case: &Case<'_>, keeper: Keeper, lapse: Lapse) -> Diagnosis {
     }
     let diagnosis = match (keeper, lapse) {
         (Keeper::Session, Lapse::ReleasedElsewhere) if client::has_pooler(case) => client::pin_session(case),
-        (Keeper::Session, Lapse::ReleasedElsewhere) => Diagnosis::new(Cause::OtherConnection),
+        (Keeper::Session, Lapse::ReleasedElsewhere) => Diagnosis::of(&held::OTHER_CONNECTION),
         (Keeper::Session, Lapse::PoweredOff | Lapse::CutOff) => {
-            Diagnosis::new(Cause::SilentPeer).with(keepalives(case)).with(idle_timeout(case))
+            Diagnosis::of(&held::SILENT_PEER).with(keepalives(case)).with(idle_timeout(case))
         }
         (Keeper::Session, _) => client::pooled_session(case)
-            .unwrap_or(Diagnosis::new(Cause::IdleSession).with(idle_timeout(case))),
-        (Keeper::Renewals, _) => Diagnosis::new(Cause::OrphanRenewal).with(corrected(case)),
-        (Keeper::NoExpiry, _) => Diagnosis::new(Cause::NoExpiry).with(corrected(case)),
-        (_, Lapse::ReleaseIgnored) => Diagnosis::new(Cause::BrokenRelease).with(corrected(case)),
+            .unwrap_or(Diagnosis::of(&held::IDLE_SESSION).with(idle_timeout(case))),
+        (Keeper::Renewals, _) => Diagnosis::of(&held::ORPHAN_RENEWAL).with(corrected(case)),
+        (Keeper::NoExpiry, _) => Diagnosis::of(&held::NO_EXPIRY).with(corrected(case)),
+        (_, Lapse::ReleaseIgnored) => Diagnosis::of(&held::BROKEN_RELEASE).with(corrected(case)),
         // One lost release or response only costs a lease. If liveness fails, the client is at fault.
         (_, Lapse::ReleaseLost | Lapse::Unclaimed) if case.fails_liveness() => {
-            Diagnosis::new(Cause::BrokenRelease).with(corrected(case))
+            Diagnosis::of(&held::BROKEN_RELEASE).with(corrected(case))
         }
-        (Keeper::Lease(_), _) => Diagnosis::new(Cause::AwaitedExpiry).with(shorter_lease(case)),
+        (Keeper::Lease(_), _) => Diagnosis::of(&held::AWAITED_EXPIRY).with(shorter_lease(case)),
         (Keeper::Overdue, _) => {
-            Diagnosis::new(Cause::AwaitedExpiry).with(shorter_lease(case)).with(corrected(case))
+            Diagnosis::of(&held::AWAITED_EXPIRY).with(shorter_lease(case)).with(corrected(case))
         }
     };
     // A release that a crash undid needs durable servers, and a process that exits can release first.
@@ -240,7 +243,7 @@ fn set(name: &'static str, value: &str) -> Change {
 
 /// Adds the changes for a failover, alone and with a shorter lease, because the two may run out together.
 fn with_failover(case: &Case<'_>, diagnosis: Diagnosis) -> Diagnosis {
-    let lease = shorter_lease(case).filter(|_| diagnosis.cause == Cause::AwaitedExpiry);
+    let lease = shorter_lease(case).filter(|_| diagnosis.cause.is(&held::AWAITED_EXPIRY));
     let both = faster_failover(case)
         .filter_map(|faster| Some(Change::All([lease.as_ref()?.parts(), &[faster]].concat())));
     diagnosis.with(faster_failover(case)).with(both)
@@ -263,7 +266,7 @@ fn faster_failover(case: &Case<'_>) -> impl Iterator<Item = Change> {
 fn unavailable(case: &Case<'_>) -> Diagnosis {
     let timeouts = case.idle_setting().map(|idle| [set(idle, "1min"), set("request_timeout", "30s")]);
     let both = timeouts.as_ref().map(|timeouts| Change::All(timeouts.to_vec()));
-    Diagnosis::new(Cause::Unavailable)
+    Diagnosis::of(&unobtained::UNAVAILABLE)
         .with(faster_failover(case))
         .with(timeouts.into_iter().flatten())
         .with(both)
@@ -274,12 +277,12 @@ fn unavailable(case: &Case<'_>) -> Diagnosis {
 /// so it shows only in a stall that the server's idle timeout ends and a client's request timeout does not.
 pub(super) fn refined(case: &Case<'_>, cause: Cause, stall: Option<&Stall>, fixes: &[Change]) -> Cause {
     let is_fixed_by = |name: &str| fixes.iter().any(|fix| matches!(fix, Change::Set(set, _) if *set == name));
-    let is_row_locked = cause == Cause::Unavailable
+    let is_row_locked = cause.is(&unobtained::UNAVAILABLE)
         && case.is_lease(None)
         && (case.fails_liveness() || stall.is_some_and(|stall| stall.disruption.is_none()))
         && case.idle_setting().is_some_and(is_fixed_by)
         && !is_fixed_by("request_timeout");
-    if is_row_locked { Cause::OpenTransaction } else { cause }
+    if is_row_locked { Cause::Entry(&unobtained::STALLED_TRANSACTION) } else { cause }
 }
 
 /// Proposes a third of the lease at most, with renewal so that it need not outlast the work. Returns `None`
@@ -326,8 +329,8 @@ fn unconfirmed(case: &Case<'_>, grants: &[GrantFate]) -> Option<Diagnosis> {
     // It takes at least two, because any lost response leaves one grant that no client believed in.
     grants.iter().filter(|grant| grant.believed.is_empty()).nth(1)?;
     if case.run?.config.lock.profile().waits_for_fsync && case.is_exposed_to(Hazard::MissingLog) {
-        return Some(Diagnosis::new(Cause::MissingLog).with(case.against(Hazard::MissingLog)));
+        return Some(Diagnosis::of(&unobtained::MISSING_LOG).with(case.against(Hazard::MissingLog)));
     }
     case.waits_for_replica()
-        .then(|| Diagnosis::new(Cause::MissingReplica).with(case.against(Hazard::LastReplica)))
+        .then(|| Diagnosis::of(&unobtained::MISSING_REPLICA).with(case.against(Hazard::LastReplica)))
 }

@@ -17,7 +17,7 @@ use crate::failure::stage::{Form, RESTART_NS, Stage, after_grant, role};
 use crate::failure::trace::Trace;
 use crate::failure::{Failure, Removal};
 
-pub(crate) static NO_EXPIRY: Failure = Failure {
+pub static NO_EXPIRY: Failure = Failure {
     title: "a lock that never expires",
     evidence: "The lock has no expiry, and the outage began with a run that was killed or failed. Look for a timeout \
                that is missing or zero, or one that a second request sets.",
@@ -215,7 +215,7 @@ pub(crate) static HANG: Failure = Failure {
     )
 };
 
-pub(crate) static OTHER_CONNECTION: Failure = Failure {
+pub static OTHER_CONNECTION: Failure = Failure {
     title: "an unlock on another connection",
     evidence: "The unlock returned false or a warning, and the lock still belongs to an idle pooled connection.",
     traces: &[Trace::LiveOwner],
@@ -296,7 +296,7 @@ fn lost_message(stage: &Stage) -> Vec<Option<Form>> {
     [("holder", "release"), ("waiter", "acquire-response")].map(isolate).to_vec()
 }
 
-pub(crate) static BROKEN_RELEASE: Failure = Failure {
+pub static BROKEN_RELEASE: Failure = Failure {
     title: "a release that fails",
     evidence: "The owner's job ended and called the release, which failed or silently did nothing. Look for a cancelled \
                context, an aborted transaction, or a release from another thread, object or token.",
@@ -367,7 +367,7 @@ pub(crate) static FOREIGN_LOCK: Failure = Failure {
     )
 };
 
-pub(crate) static AWAITED_EXPIRY: Failure = Failure {
+pub static AWAITED_EXPIRY: Failure = Failure {
     traces: &[Trace::State(LockState::Expiring)],
     ..Failure::new(
         "awaited-expiry",
@@ -376,7 +376,7 @@ pub(crate) static AWAITED_EXPIRY: Failure = Failure {
     )
 };
 
-pub(crate) static ORPHAN_RENEWAL: Failure = Failure {
+pub static ORPHAN_RENEWAL: Failure = Failure {
     title: "renewals that outlive their job",
     evidence: "The owner is alive and goes on renewing, although its job has ended, never began or makes no progress.",
     traces: &[Trace::State(LockState::Renewed)],
@@ -391,7 +391,7 @@ pub(crate) static ORPHAN_RENEWAL: Failure = Failure {
     )
 };
 
-pub(crate) static IDLE_SESSION: Failure = Failure {
+pub static IDLE_SESSION: Failure = Failure {
     traces: &[Trace::LiveOwner],
     ..Failure::new(
         "idle-session",
@@ -400,7 +400,7 @@ pub(crate) static IDLE_SESSION: Failure = Failure {
     )
 };
 
-pub(crate) static SILENT_PEER: Failure = Failure {
+pub static SILENT_PEER: Failure = Failure {
     traces: &[Trace::DeadOwner],
     ..Failure::new(
         "dead-connection",

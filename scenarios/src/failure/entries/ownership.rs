@@ -42,7 +42,7 @@ pub(crate) static ROLLED_BACK: Failure = Failure::new(
     "After a rollback, start the job again, from taking the lock.",
 );
 
-pub(crate) static REUSED_OWNER: Failure = Failure::new(
+pub static REUSED_OWNER: Failure = Failure::new(
     "reused-owner",
     "A client's grants all have one owner name, so its late release or renewal hits its own next grant.",
     "Use a new owner name for each grant if your library allows that, and protect the data with a fence.",
@@ -62,7 +62,7 @@ pub(crate) static REENTRY: Failure = Failure {
     )
 };
 
-pub(crate) static POOLER: Failure = Failure {
+pub static POOLER: Failure = Failure {
     title: "a connection pooler",
     evidence: "Your database address is that of a pooler in transaction mode, as many hosted ones are.",
     reword: |context, wording| {
@@ -111,7 +111,7 @@ fn pooler(stage: &Stage) -> Vec<Option<Form>> {
     forms(&pooled).into_iter().zip(forms(stage)).map(compared).collect()
 }
 
-pub(crate) static CLIENT_CLOCK: Failure = Failure {
+pub static CLIENT_CLOCK: Failure = Failure {
     needs_no_grant: true,
     title: "a client's wrong clock",
     evidence: "Compare the clocks and time zones of the clients with the times that the lock stores.",

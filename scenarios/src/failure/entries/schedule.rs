@@ -46,7 +46,7 @@ fn late_node(stage: &Stage) -> Vec<Option<Form>> {
     vec![stage.plain(load).map(|form| Form { control, ..form })]
 }
 
-pub(crate) static UNALIGNED: Failure = Failure {
+pub static UNALIGNED: Failure = Failure {
     title: "a schedule that counts from each process's start",
     evidence: "The job uses an interval, such as fixedRate, fixedDelay or a sleep. Each process runs it at its own offset, \
                which changes when that process restarts.",

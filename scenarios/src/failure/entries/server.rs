@@ -228,14 +228,14 @@ pub(crate) static INTERRUPTED_MIGRATION: Failure = Failure::new(
      clients to the key that had moved. Move a slot only while none of its locks is held.",
 );
 
-pub(crate) static EVICTED_COUNTER: Failure = Failure::new(
+pub static EVICTED_COUNTER: Failure = Failure::new(
     "evicted-counter",
     "Redis evicts the token counter.",
     "With the policy allkeys-lru, Redis can evict the token counter, which then starts again from 1. Use noeviction, or \
      volatile-lru, which spares keys without a TTL.",
 );
 
-pub(crate) static DELETED_DATA: Failure = Failure::new(
+pub static DELETED_DATA: Failure = Failure::new(
     "deleted-data",
     "Redis deletes the data, in a flush or to free memory.",
     "Redis deleted the data, in a flush or to free memory. Keep the data off any Redis that serves as a cache.",

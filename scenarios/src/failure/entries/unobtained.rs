@@ -52,7 +52,7 @@ fn stops_competing(stage: &Stage) -> Vec<Option<Form>> {
     [stage.expiry_ns.min(60 * SECOND) + 20 * SECOND, LONG_PARTITION_NS].map(form).to_vec()
 }
 
-pub(crate) static STALLED_TRANSACTION: Failure = Failure {
+pub static STALLED_TRANSACTION: Failure = Failure {
     needs_no_grant: true,
     title: "a client that stops inside the lock's transaction",
     evidence: "The clients' statements wait for a row lock, whose session is idle in a transaction.",
@@ -163,13 +163,13 @@ const fn while_free(name: &'static str, description: &'static str, fix: &'static
     Failure { traces: &[Trace::FREE], ..Failure::new(name, description, fix) }
 }
 
-pub(crate) static UNAVAILABLE: Failure = while_free(
+pub static UNAVAILABLE: Failure = while_free(
     "service-unavailable",
     "The lock is free, but requests for it do not succeed.",
     "A client obtains the lock only once the service has recovered and that client has reconnected to it.",
 );
 
-pub(crate) static MISSING_REPLICA: Failure = while_free(
+pub static MISSING_REPLICA: Failure = while_free(
     "missing-replica",
     "Clients wait for a replica to confirm each grant, and none is left.",
     "A client accepts a grant only once a replica has it, so a primary without a replica cannot serve the lock. Run enough \
@@ -183,7 +183,7 @@ pub(crate) static MISSING_LOG: Failure = while_free(
      the append-only file on.",
 );
 
-pub(crate) static FENCED_OUT: Failure = Failure {
+pub static FENCED_OUT: Failure = Failure {
     needs_no_grant: true,
     ..while_free(
         "fenced-out",
@@ -193,7 +193,7 @@ pub(crate) static FENCED_OUT: Failure = Failure {
     )
 };
 
-pub(crate) static BLOCKED_WAITERS: Failure = Failure {
+pub static BLOCKED_WAITERS: Failure = Failure {
     needs_no_grant: true,
     ..while_free(
         "blocked-waiters",
@@ -203,7 +203,7 @@ pub(crate) static BLOCKED_WAITERS: Failure = Failure {
     )
 };
 
-pub(crate) static SLOW_STARTUP: Failure = Failure {
+pub static SLOW_STARTUP: Failure = Failure {
     needs_no_grant: true,
     ..while_free(
         "slow-startup",
@@ -221,7 +221,7 @@ pub(crate) static SHORT_TIMEOUT: Failure = Failure {
     )
 };
 
-pub(crate) static FULL_MEMORY: Failure = Failure {
+pub static FULL_MEMORY: Failure = Failure {
     needs_no_grant: true,
     ..while_free(
         "full-memory",

@@ -17,7 +17,7 @@ use super::numbers::whole;
 use crate::definition::expectation::{
     Bounds, Check, Comparison, Contract, Count, Expectation, Measure, Party, Relation, Selector,
 };
-use crate::definition::fence_names::{fence_label, fence_labels};
+use crate::definition::fence_names::{fence_name, fence_names};
 use crate::definition::keys::{self, JUDGED, SELECTING};
 use crate::definition::lock_names::{covered_by, locks_named};
 use crate::definition::reproduction::{self, Fixed};
@@ -151,14 +151,14 @@ fn selected_locks<'t>(
 fn selected_fences<'t>(reader: &mut Reader<'t>, rows: &[Row], section: &mut Section<'t>) -> Vec<FenceMode> {
     let mut selected = Vec::new();
     for piece in pieces(reader, section, &keys::EXPECT_FENCE) {
-        let all: Vec<&str> = fence_labels().collect();
+        let all: Vec<&str> = fence_names().collect();
         match catalogue::fence(piece.text) {
             None => reader.unknown(&piece, "fence", &all),
             Some(fence) if rows.iter().all(|row| row.fence != fence) => {
                 let here: Vec<&str> = FENCES
                     .iter()
                     .filter(|fence| rows.iter().any(|row| row.fence == fence.mode))
-                    .map(|fence| fence_label(fence.mode))
+                    .map(|fence| fence_name(fence.mode))
                     .collect();
                 not_run(reader, &piece, "fences", &here);
             }
@@ -220,7 +220,7 @@ fn not_run(reader: &mut Reader<'_>, piece: &Piece<'_>, key: &str, here: &[&str])
 fn possible_fences(rows: &[Row], selector: &Selector) -> Option<String> {
     let any_fence = Selector { fences: Vec::new(), ..selector.clone() };
     let selected = rows.iter().filter(|row| any_fence.matches(row.lock, row.fence, row.workload));
-    let names = distinct(selected.map(|row| fence_label(row.fence)));
+    let names = distinct(selected.map(|row| fence_name(row.fence)));
     (!names.is_empty()).then(|| format!("fences for these locks and workloads: {}", names.join(", ")))
 }
 

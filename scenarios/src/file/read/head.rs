@@ -14,7 +14,7 @@ use super::numbers::whole;
 use crate::definition::expectation::{Count, Party};
 use crate::definition::fault::Template;
 use crate::definition::fault::strike::why_none_fires;
-use crate::definition::fence_names::fence_labels;
+use crate::definition::fence_names::fence_names;
 use crate::definition::focus::Focus;
 use crate::definition::scenario::{FORMAT, SEEDS_DEFAULT, SEEDS_MAX, Seeds, applies, rows};
 use crate::definition::unknown_lock::Advice;
@@ -80,7 +80,7 @@ pub(super) fn read<'t>(reader: &mut Reader<'t>, file: &mut Section<'t>) -> Optio
 
     let lock_names = lock_names::all();
     let workload_names: Vec<&str> = WORKLOADS.iter().map(|workload| workload.name).collect();
-    let fence_names: Vec<&str> = fence_labels().collect();
+    let fence_names = Vec::from_iter(fence_names());
 
     let locks = file.require(reader, &keys::LOCKS);
     let locks = locks.and_then(|entry| list(reader, &entry, "lock", &lock_names, catalogue::lock));
@@ -131,7 +131,7 @@ fn focus<'t>(
         |name: &str| catalogue::lock(name).filter(|lock| locks.is_none() || own_locks.contains(&lock.name));
     let has_fence = |fence: &FenceMode| fences.is_none_or(|listed| values(listed).contains(fence));
     let own_fence = |name: &str| catalogue::fence(name).filter(has_fence);
-    let own_fences = Vec::from_iter(fence_labels().filter(|name| own_fence(name).is_some()));
+    let own_fences = Vec::from_iter(fence_names().filter(|name| own_fence(name).is_some()));
     Focus {
         lock: one(reader, file.take(&keys::FOCUS_LOCK), "lock of this scenario", &own_locks, own_lock),
         fence: one(reader, file.take(&keys::FOCUS_FENCE), "fence of this scenario", &own_fences, own_fence),

@@ -12,7 +12,7 @@ use fencepost_reports::wording::{capitalised, enumeration};
 
 use super::advice::names;
 use crate::definition::expectation::Count;
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::definition::parameters::Origin;
 use crate::design::Test;
 use crate::screen::conclusion::availability::{has_notable_outage, longest};
@@ -170,7 +170,7 @@ fn fence_noun(fence: FenceMode) -> String {
     match fence {
         FenceMode::Idempotency => "an idempotency key".to_owned(),
         FenceMode::Write => "a token on writes".to_owned(),
-        _ => format!("a {} check", fence_label(fence)),
+        _ => format!("a {} check", fence_name(fence)),
     }
 }
 

@@ -9,9 +9,10 @@ use fencepost_models::workload::Harm;
 use fencepost_reports::document::Block;
 
 use super::lineup::Lineup;
-use crate::definition::expectation::{Count, Measure};
-use crate::definition::fence_names::fence_label;
+use crate::definition::expectation::Count;
+use crate::definition::fence_names::fence_name;
 use crate::definition::focus::Focus;
+use crate::example::{Shows, first_seed_with, most_telling};
 use crate::execution::rerun::Rerun;
 use crate::story::cluster;
 use crate::story::outline::{Outline, outlines};
@@ -68,29 +69,27 @@ impl Example {
             Some(row) => vec![row],
             None => lock.rows.clone(),
         };
-        let (result, seed) = most_telling_run(&rows, focus, before).unwrap_or((rows[0], first_seed));
+        let (result, seed) = run_for_story(&rows, focus, before).unwrap_or((rows[0], first_seed));
         single(scenario, simplest(scenario, result, seed, first_seed)?)
     }
 }
 
-/// Returns the row and seed of the first run of the most telling kind. `before` is the result without `--set`.
-fn most_telling_run<'r>(
+/// Returns the row and seed of the story. The focus comes first, and a rejected write ranks next to wrong data.
+/// `before` is the result without `--set`.
+fn run_for_story<'r>(
     rows: &[&'r RowResult],
     focus: Focus,
     before: Option<&RowResult>,
 ) -> Option<(&'r RowResult, u64)> {
-    let first = |seed_of: &dyn Fn(&RowResult) -> Option<u64>| {
-        rows.iter().find_map(|result| Some((*result, seed_of(result)?)))
-    };
-    let first_with = |count: Count| first(&|result| Some(result.tally(count).first?.seed));
-    focus
-        .count
-        .and_then(first_with)
-        .or_else(|| first(&RowResult::first_harmed_seed))
+    let first_with = |count| rows.iter().find_map(|&result| Some((result, first_seed_with(count, result)?)));
+    let telling = most_telling(rows);
+    let showing = |least| telling.filter(|run| run.shows <= least).map(|run| (run.result, run.seed));
+    (focus.count.and_then(first_with))
+        .or_else(|| showing(Shows::WrongData))
         .or_else(|| first_with(Count::StaleRejected))
-        .or_else(|| first(&RowResult::first_example_seed))
+        .or_else(|| showing(Shows::Violation))
         .or_else(|| Some((*rows.first()?, before?.first_example_seed()?)))
-        .or_else(|| first(&|result| Some(result.measure(Measure::OutageMaxMs)?.example?.seed)))
+        .or_else(|| telling.map(|run| (run.result, run.seed)))
 }
 
 /// Returns the first run with the fewest findings among those that show the scenario's focus and the failure of `seed`.
@@ -135,7 +134,7 @@ fn introduction(Row { lock, fence, workload }: Row) -> Block {
     };
     let fence = match fence {
         FenceMode::Off => "no fence".to_owned(),
-        _ => format!("the {} fence", fence_label(fence)),
+        _ => format!("the {} fence", fence_name(fence)),
     };
     Block::text(if lock.is_unlocked() {
         format!("Clients take no lock, {job}. This is one simulated run, with {fence}:")
@@ -187,7 +186,7 @@ fn with_and_without_fence(scenario: &Scenario, lock: &LockVerdict<'_>, first_see
         Block::Gap,
         Block::text(format!(
             "{FENCES_DEFINED} With a {} check, the same run ends like this:",
-            fence_label(fence)
+            fence_name(fence)
         )),
         Block::Narrative(story.fenced),
     ];

@@ -14,7 +14,7 @@ use fencepost_reports::verdict::Verdict;
 
 use crate::RowResult;
 use crate::definition::expectation::Count;
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::definition::focus::Focus;
 use crate::screen::conclusion::availability::longest;
 use crate::screen::conclusion::{anomaly_name, wrong_debits};
@@ -57,7 +57,7 @@ pub(super) fn grid(locks: &[LockVerdict<'_>], fences: &[FenceMode], focus: Focus
     }
     groups.push(("double holders", holder_columns));
 
-    let title = |fence| if fence == FenceMode::Off { "no fence" } else { fence_label(fence) };
+    let title = |fence| if fence == FenceMode::Off { "no fence" } else { fence_name(fence) };
     let debit_columns = fences.iter().map(|fence| column(title(*fence), &[*fence], debits, Signal::Fail));
     groups.push((anomaly_name(&rows), debit_columns.collect()));
     groups.extend(focus_columns(locks, focus, unit));

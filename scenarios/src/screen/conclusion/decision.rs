@@ -1,18 +1,14 @@
-//! The headline of a scenario's HTML report: which lock or fence to choose for a workload, and the evidence for that.
+//! The headline of a scenario's HTML report: which lock or fence to choose for a workload.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_reports::signal::Signal;
-use fencepost_reports::verdict::Verdict;
-use fencepost_reports::wording::enumeration;
 
-use super::standing::{alternatives, signal};
-use super::{anomaly_name, availability};
-use crate::definition::expectation::Count;
-use crate::definition::fence_names::fence_label;
-use crate::screen::grouping::group;
+use super::availability;
+use super::standing::signal;
+use crate::definition::fence_names::fence_name;
 use crate::verdict::{Choice, LockVerdict, Standing};
 
-/// The evidence counts larger groups of locks instead of naming them.
+/// A larger group is not named if it has all the locks.
 const NAMED_MAX: usize = 3;
 
 /// An outage is mentioned from this many milliseconds.
@@ -100,81 +96,6 @@ impl<'a> Decision<'a> {
         };
         (!locks.is_empty()).then(|| format!("use {}{price}{limit}", either(locks)))
     }
-
-    /// Returns the evidence, with one clause for each group of locks that fared alike.
-    pub(crate) fn reason(&self) -> String {
-        let mut locks = self.choice.locks.clone();
-        // `false` sorts first: the locks that the advised fences rescue, then others with wrong data, then those that
-        // need no fence.
-        locks.sort_by_key(|lock| {
-            (!self.choice.is_fenced(lock), !lock.has_wrong_data(), !lock.needs_no_fence(), signal(lock))
-        });
-        // "4 of 6 locks lost debits" would imply that the other two did not.
-        let with_wrong_data = locks.iter().filter(|lock| lock.has_wrong_data());
-        let failures_differ = group(with_wrong_data.map(|lock| (self.outcome(lock), ()))).len() > 1;
-        let clause = |(outcome, locks): (String, Vec<String>)| match (locks.len(), self.choice.locks.len()) {
-            // A choice includes the baseline only if there is no real lock.
-            _ if self.choice.locks[0].is_baseline() => format!("Clients without a lock {outcome}"),
-            (..=NAMED_MAX, _) => format!("{} {outcome}", enumeration(&locks)),
-            (count, all) if count == all => format!("All {all} locks {outcome}"),
-            (count, _) if failures_differ => format!("{count} locks {outcome}"),
-            (count, all) => format!("{count} of {all} locks {outcome}"),
-        };
-        let groups = group(locks.iter().map(|lock| (self.outcome(lock), name(lock))));
-        let mut clauses: Vec<String> = groups.into_iter().map(clause).collect();
-        if locks.iter().all(|lock| signal(lock) == Signal::Unknown || lock.standing == Standing::Stalled) {
-            let outage = longest_outage(&locks).filter(|(ms, _)| *ms >= NOTABLE_OUTAGE_MS);
-            clauses.extend(outage.map(|(_, time)| format!("the longest outage lasted {time}")));
-        }
-        clauses.join("; ") + "."
-    }
-
-    /// Returns what happened to a lock, as a predicate that suits any number of subjects.
-    fn outcome(&self, lock: &LockVerdict<'_>) -> String {
-        let anomaly = anomaly_name(&lock.rows);
-        // "Lost debits" is a predicate by itself.
-        let is_loss = super::only_anomaly(&lock.rows) == Some(Count::LostDebits);
-        let harm = if is_loss { anomaly.to_owned() } else { format!("had {anomaly}") };
-        let failed = lock.failed_fences();
-        let with = if failed.contains(&FenceMode::Off) {
-            "without a fence".to_owned()
-        } else {
-            format!("with fence {}", alternatives(&failed))
-        };
-        let fences =
-            alternatives(if self.choice.is_fenced(lock) { &self.choice.fences } else { &lock.fences });
-        let stall = if lock.stalls { ", but left work unfinished" } else { "" };
-        let is_split = lock.rows.iter().any(|row| row.exclusion() == Verdict::Fail);
-        let lapse = if is_split { "admitted two holders" } else { "broke a guarantee" };
-        match lock.standing {
-            Standing::Unprotected if lock.has_lost_commits() => {
-                format!(
-                    "{harm} that no fence can save, because the ledger itself was on the server that lost commits"
-                )
-            }
-            Standing::Unprotected if lock.rows.len() == 1 => format!("{harm} {with}"),
-            Standing::Unprotected if failed.len() == lock.rows.len() => {
-                format!("{harm} with every fence tried")
-            }
-            Standing::Unprotected => format!("{harm}, which no fence tried rules out"),
-            Standing::Fenced if failed.is_empty() => {
-                format!("{lapse}, with no {anomaly} under {fences}{stall}")
-            }
-            Standing::Fenced => format!("{harm} {with}, and none with {fences}{stall}"),
-            Standing::Guarded => {
-                format!("{lapse}, but the store let only the owner write{stall}")
-            }
-            Standing::Exposed => format!("{lapse}, and nothing tried rules out {anomaly}"),
-            Standing::Stalled => "stalled or left jobs unfinished".to_owned(),
-            Standing::NotReached => "showed no anomaly here, but can fail under other conditions".to_owned(),
-            Standing::Unexplained => {
-                "showed no anomaly, which may only mean that these runs missed it".to_owned()
-            }
-            Standing::NoFault => "showed no anomaly, but faced no fault".to_owned(),
-            Standing::Withstands => "kept one holder at a time, by design".to_owned(),
-            _ => "gave no conclusive result".to_owned(),
-        }
-    }
 }
 
 /// Returns the longest outage of any of these locks, in milliseconds and formatted.
@@ -197,6 +118,6 @@ fn check(fence: FenceMode) -> String {
         FenceMode::Idempotency => "idempotency keys".to_owned(),
         FenceMode::Cas => "versions".to_owned(),
         FenceMode::ReadWrite => "fencing tokens".to_owned(),
-        _ => format!("fencing tokens ({})", fence_label(fence)),
+        _ => format!("fencing tokens ({})", fence_name(fence)),
     }
 }

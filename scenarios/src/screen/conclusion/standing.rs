@@ -5,12 +5,12 @@ use fencepost_checker::history::FenceMode;
 use fencepost_reports::signal::Signal;
 
 use super::either;
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::verdict::{LockVerdict, Standing};
 
 /// Formats fences as `token or version`.
 pub(crate) fn alternatives(fences: &[FenceMode]) -> String {
-    either(&fences.iter().map(|fence| fence_label(*fence)).collect::<Vec<_>>())
+    either(&fences.iter().map(|fence| fence_name(*fence)).collect::<Vec<_>>())
 }
 
 /// Returns the colour of a lock's standing. [`Signal::Fail`] is kept for wrong data that no fence rules out.

@@ -17,7 +17,7 @@ use fencepost_reports::signal::{Label, Signal};
 use fencepost_reports::verdict::Verdict;
 
 use crate::definition::expectation::{Count, Party};
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::screen::conclusion::{anomaly_name, either, only_anomaly, wrong_debits};
 use crate::screen::grouping::{blame_names, blamed, group, is_service_suspected};
 use crate::screen::unit::Unit;
@@ -49,7 +49,7 @@ pub(super) fn grid(results: &Results, verdicts: &Verdicts<'_>, workload: &Worklo
     let mut debit_columns = Vec::new();
     for fence in workload.fences() {
         let cell = |rows: &[&RowResult]| wrong_debits_cell(rows, verdicts, fence, unit);
-        debit_columns.extend(column(fence_label(fence), &locks, cell));
+        debit_columns.extend(column(fence_name(fence), &locks, cell));
     }
     Grid {
         title: workload.name.to_owned(),
@@ -177,7 +177,7 @@ fn define_fences(fences: &[FenceMode]) -> String {
             FenceMode::Idempotency => "a key for each charge",
             _ => "a token on every request",
         };
-        checks.push(format!("{what} ({})", fence_label(fence)));
+        checks.push(format!("{what} ({})", fence_name(fence)));
     }
     format!("A fence makes the storage check {}.", either(&Vec::from_iter(checks.iter().map(String::as_str))))
 }

@@ -3,7 +3,6 @@
 use fencepost_reports::document::{Block, Column, Grid};
 use fencepost_reports::signal::{Label, Signal};
 
-use crate::definition::fence_names::label_of_fence;
 use crate::definition::measurement::{Comparison, Rate};
 
 /// The positions of a row's two comparisons, which are adjacent in the list of all.
@@ -11,7 +10,7 @@ const DOUBLE_HOLDERS: usize = 0;
 const WRONG_DEBITS: usize = 1;
 
 /// Renders one line per row, or nothing if there is no model.
-pub(super) fn table(comparisons: &[Comparison]) -> Vec<Block> {
+pub(crate) fn table(comparisons: &[Comparison]) -> Vec<Block> {
     let Some(first) = comparisons.first() else { return Vec::new() };
     let percent = |rate: Rate| format!("{:.0}%", 100.0 * rate.hits as f64 / rate.runs as f64);
     let rows = || comparisons.chunks_exact(2);
@@ -28,7 +27,7 @@ pub(super) fn table(comparisons: &[Comparison]) -> Vec<Block> {
         title: "Runs with".to_owned(),
         names: Column::new(
             "workload, fence",
-            rows().map(|row| format!("{}, {}", row[0].workload, label_of_fence(row[0].fence))),
+            rows().map(|row| format!("{}, {}", row[0].workload, row[0].fence)),
         ),
         groups: vec![("double holders", columns(DOUBLE_HOLDERS)), ("wrong debits", columns(WRONG_DEBITS))],
         remarks: Column::new("", rows().map(flag)),

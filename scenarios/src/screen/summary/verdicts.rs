@@ -16,7 +16,7 @@ use fencepost_reports::signal::{Label, Signal};
 use fencepost_reports::verdict::Verdict;
 
 use crate::definition::expectation::{Check, Count, Party};
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::screen::claim::label;
 use crate::screen::conclusion::{availability, linearizability};
 use crate::screen::grouping::{blamed, by_lock, group};
@@ -175,7 +175,7 @@ fn correctness_line(rows: &[&RowResult], verdicts: &Verdicts<'_>) -> Block {
     for (fence, bases) in group(rows.iter().map(|result| (result.row.fence, verdicts.basis(result.row)))) {
         // Claims and signals are ordered from the worst to the best.
         let worst = bases.into_iter().min_by_key(|basis| (basis.claim(), label(*basis).signal));
-        worst_by_fence.extend(worst.map(|basis| (basis, fence_label(fence))));
+        worst_by_fence.extend(worst.map(|basis| (basis, fence_name(fence))));
     }
     worst_by_fence.sort_by_key(|(basis, _)| basis.claim());
     let fences_by_rating = group(worst_by_fence.into_iter().map(|(basis, fence)| (label(basis), fence)));

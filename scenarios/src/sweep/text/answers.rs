@@ -9,7 +9,7 @@ use fencepost_reports::verdict::Verdict;
 
 use super::Point;
 use crate::definition::expectation::Count;
-use crate::definition::fence_names::fence_label;
+use crate::definition::fence_names::fence_name;
 use crate::output::command_line;
 use crate::screen::grouping::{blamed, by_lock, workloads};
 use crate::screen::summary::{View, note};
@@ -96,7 +96,7 @@ fn weakest_fence(lock: &LockVerdict<'_>) -> Label {
         _ if claims.iter().all(|claim| *claim >= Claim::NoneSeen) => {
             Label::new("no loss here", Signal::Unknown)
         }
-        (Some(fence), _) => Label::new(fence_label(*fence), Signal::Pass),
+        (Some(fence), _) => Label::new(fence_name(*fence), Signal::Pass),
         (None, Claim::Fails) if strongest.workload.fences().last() == Some(strongest.fence) => {
             Label::new("all failed", Signal::Fail)
         }

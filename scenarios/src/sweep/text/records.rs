@@ -1,9 +1,10 @@
 //! Writes the results of a parameter sweep (`scenario --vary`) as CSV.
 
 use crate::definition::expectation::{Count, Measure};
+use crate::definition::fence_names::fence_name;
 use crate::sweep::argument::Vary;
 use crate::verdict::{Basis, Verdicts};
-use crate::{Results, RowResult, fence_name};
+use crate::{Results, RowResult};
 
 /// Writes a record for each row of each point. A point has one value per axis.
 pub(super) fn csv<'a>(

@@ -7,7 +7,7 @@ use fencepost_input::key::{Absent, Key, Names, Value as ValueType};
 use fencepost_input::quantity::{INTEGER_MAX, Kind, Span};
 use fencepost_linear::duration::UNITS;
 use fencepost_models::base::fault_targets::NodeCount;
-use fencepost_models::catalogue::{ALIASES, FENCES, LOCKS, WORKLOADS, libraries};
+use fencepost_models::catalogue::{ALIASES, LOCKS, WORKLOADS, libraries};
 use fencepost_scenarios::SEEDS_MAX;
 use fencepost_scenarios::definition::expectation::{Contract, Party};
 use fencepost_scenarios::definition::fault::keys::{
@@ -16,7 +16,7 @@ use fencepost_scenarios::definition::fault::keys::{
 use fencepost_scenarios::definition::fault::kinds::{self, CAUSES, FaultKindInfo, SHAPES};
 use fencepost_scenarios::definition::fault::presets;
 use fencepost_scenarios::definition::fault::scene::Scene;
-use fencepost_scenarios::definition::fence_names::fence_labels;
+use fencepost_scenarios::definition::fence_names::fence_names;
 use fencepost_scenarios::definition::keys::per_lock::{EXPLANATION, SETUP};
 use fencepost_scenarios::definition::keys::{FIXED, HEAD, JUDGED, SEEDS_OF_OTHERS, SELECTING};
 use fencepost_scenarios::definition::parameters::{KNOWN, KnownParameter};
@@ -130,12 +130,7 @@ fn names(names: Names) -> Vec<String> {
             all
         }
         Names::Workloads => owned(&mut WORKLOADS.iter().map(|workload| workload.name)),
-        Names::Fences => owned(
-            &mut FENCES
-                .iter()
-                .map(|fence| fence.name)
-                .chain(fence_labels().filter(|label| FENCES.iter().all(|fence| fence.name != *label))),
-        ),
+        Names::Fences => owned(&mut fence_names()),
         Names::FaultKinds => owned(&mut kinds::all().map(|kind| kind.name)),
         Names::Presets => owned(&mut presets::all().map(|preset| preset.name)),
         Names::Shapes => owned(&mut SHAPES.iter().map(|(name, ..)| *name)),

@@ -111,8 +111,8 @@ fn shedlock(base: &str) -> Library {
     through_lettuce(on_shedlock(base)).omits("your own lockAtMostFor, which has no default (set lease), and skipping a locked task, except in workload tick")
 }
 
-fn through_lettuce(mut library: Library) -> Library {
-    library.profile.failover_remedies = &[(USER_TIMEOUT.name, "10s")];
+fn through_lettuce(library: Library) -> Library {
+    let library = library.declares(|profile| profile.failover_remedies = &[(USER_TIMEOUT.name, "10s")]);
     library.driver(LETTUCE).multiplexes(LETTUCE_CONNECTION).keepalive(LETTUCE_KEEPALIVE)
 }
 

@@ -164,7 +164,10 @@ const fn kept(
     data: DataPlacement,
 ) -> (LockInfo, Algorithm) {
     let (tokens, check, renews, misuse) = (false, CheckDepth::BeforeWrite, false, None);
-    (LockInfo { name, family: &FAMILY, summary, tokens, check, renews, misuse, data }, Kept(kind))
+    (
+        LockInfo { name, family: &FAMILY, summary, tokens, check, renews, misuse, data, profile: None },
+        Kept(kind),
+    )
 }
 
 const fn lease(
@@ -174,7 +177,10 @@ const fn lease(
     data: DataPlacement,
 ) -> (LockInfo, Algorithm) {
     let (tokens, check, renews, misuse) = (true, CheckDepth::BeforeWrite, true, None);
-    (LockInfo { name, family: &FAMILY, summary, tokens, check, renews, misuse, data }, Lease(variant))
+    (
+        LockInfo { name, family: &FAMILY, summary, tokens, check, renews, misuse, data, profile: None },
+        Lease(variant),
+    )
 }
 
 /// Moves a variant to the Patroni family.

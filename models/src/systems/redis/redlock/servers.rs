@@ -51,6 +51,7 @@ pub(super) const FAMILY: Family = Family {
         crate::systems::redis::memory::SETTINGS,
         &[REQUEST_TIMEOUT, RESENDS]
     ],
+    profile: crate::systems::redis::profile::redlock,
     run: run_with::<Servers>,
 };
 

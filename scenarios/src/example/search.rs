@@ -1,8 +1,9 @@
 //! Selects the run that `replay` narrates if the user names neither a seed nor a row: one that shows a failure.
 
 use fencepost_reports::verdict::Verdict;
-use fencepost_scenarios::execution::runner;
-use fencepost_scenarios::{Row, Scenario};
+
+use crate::execution::runner;
+use crate::{Row, Scenario};
 
 /// Maximum number of runs to try, which keeps the startup delay short.
 const ATTEMPTS_MAX: usize = 64;
@@ -24,7 +25,7 @@ struct Severity {
 /// Returns the row and seed of the first run with a finding, trying seed 0 of every row, then seed 1, and so on.
 /// Falls back to the first liveness failure, then to the first run that violates a guarantee, then to the first with
 /// about the longest outage. The search skips rows without a lock, which always fail.
-pub(super) fn default_run(scenario: &Scenario, rows: &[Row]) -> Option<(Row, u64)> {
+pub fn default_run(scenario: &Scenario, rows: &[Row]) -> Option<(Row, u64)> {
     let with_lock = || rows.iter().copied().filter(|row| !row.lock.is_unlocked());
     let runs = (0..ATTEMPTS_MAX as u64).flat_map(|seed| with_lock().map(move |row| (row, seed)));
     let mut chosen = (*rows.first()?, 0);

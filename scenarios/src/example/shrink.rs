@@ -26,22 +26,22 @@ pub struct Case {
 }
 
 impl Case {
-    pub(super) fn new(scenario: &Scenario, row: Row, seed: u64) -> Case {
+    pub(crate) fn new(scenario: &Scenario, row: Row, seed: u64) -> Case {
         Case { scenario: scenario.clone(), row, example: Example::of(seed) }
     }
 
-    pub(super) fn config(&self) -> RunConfig {
+    pub(crate) fn config(&self) -> RunConfig {
         self.scenario.run_config(self.row, self.example.seed)
     }
 
     /// Returns the same seed after a change, or `None` if the change is invalid or already in effect.
-    pub(super) fn with(&self, change: &Change) -> Option<Case> {
+    pub(crate) fn with(&self, change: &Change) -> Option<Case> {
         let (scenario, row) = change.apply(&self.scenario, self.row)?;
         Some(Case { scenario, row, example: Example::of(self.example.seed) })
     }
 
     /// Runs the first few seeds.
-    pub(super) fn samples(&self) -> impl Iterator<Item = SeedResult> {
+    pub(crate) fn samples(&self) -> impl Iterator<Item = SeedResult> {
         Rerun::of_row(&self.scenario, self.row).map(|run| run.result)
     }
 

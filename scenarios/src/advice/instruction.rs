@@ -1,20 +1,28 @@
 //! Turns a change of a simulated lock into an instruction for the real one, with what it costs.
+//!
+//! Replays, reviews and diagnoses all word a [`Change`] here, in the notation of the team's own library or database
+//! where that is known.
 
 use fencepost_checker::history::FenceMode;
 use fencepost_input::quantity::{self, Kind, Span};
 use fencepost_models::catalogue::library::{Literal, Notation, OwnName};
 use fencepost_models::catalogue::{Library, advice};
-use fencepost_models::client::lock::LockInfo;
+use fencepost_models::client::lock::{DataPlacement, LockInfo};
 use fencepost_models::client::profile::Lifetime;
 use fencepost_models::harness::advice::Hazard;
 use fencepost_reports::numbers::exact;
+use fencepost_reports::recipe::Recipe;
 use fencepost_reports::storage::Storage;
-use fencepost_reports::wording::listed;
+use fencepost_reports::wording::{capitalised, listed};
 
+use super::remedy::Cause;
 use crate::definition::parameters::known;
-use crate::design::server_of;
+use crate::design::{Design, server_of};
+use crate::failure::Failure;
+use crate::failure::views::cure;
 use crate::file::change::Change;
 use crate::file::own_names::as_literal;
+use crate::verdict::server_loss::replicated;
 
 /// Returns `true` if a change gives a setting a value that prevents the hazard.
 pub fn prevents(change: &Change, hazard: Hazard) -> bool {
@@ -22,6 +30,78 @@ pub fn prevents(change: &Change, hazard: Hazard) -> bool {
     advice::named(name)
         .and_then(|setting| setting.safe_values(hazard))
         .is_some_and(|safe| safe.contains(&&**value))
+}
+
+/// Returns the sentence for one of the changes that lead to the `changed` design, in the most specific words available.
+/// `cause` is that of the original's failure, if it is known.
+pub fn sentence(original: &Design, cause: Option<Cause>, changed: &Design, change: &Change) -> String {
+    let (old_lock, new_lock) = (original.row().lock, changed.row().lock);
+    if let Some(text) = dedicated_instruction(original, change) {
+        return text.to_owned();
+    }
+    if let Some(recipe) = recipe(change, changed.storage()) {
+        return recipe.change.to_owned();
+    }
+    let general = |lock: &LockInfo| capitalised(&action(lock, change)) + ".";
+    match (change, original.mistake()) {
+        (Change::Set("mistake", _), Some(mistake)) => Failure::of_mistake(mistake).fix.to_owned(),
+        // The candidate may replace the lock, and the timeout is then for the new one.
+        (Change::Set(name, _), _) if is_idle_setting(new_lock, name) => general(new_lock),
+        (Change::Lock(lock), _)
+            if old_lock.profile().corrected == Some(lock.name) && Library::of(old_lock).is_none() =>
+        {
+            cause.and_then(client_repair).unwrap_or_else(|| general(old_lock))
+        }
+        _ => general(old_lock),
+    }
+}
+
+/// Returns the sentence for a change that has its own: a replica, the correction of a known defect, or another Redis.
+fn dedicated_instruction(original: &Design, change: &Change) -> Option<&'static str> {
+    let old_lock = original.row().lock;
+    let profile = old_lock.profile();
+    let durable = profile.deployment.and_then(|deployment| deployment.durable);
+    let is_durable = |lock: &LockInfo| {
+        lock.profile().deployment.is_some_and(|deployment| Some(deployment.name) == durable)
+    };
+    match change {
+        Change::Lock(lock) if replicated(old_lock) == Some(*lock) => {
+            Some("Give the lock server a replica and automatic failover.")
+        }
+        Change::Lock(lock) if profile.corrected == Some(lock.name) => {
+            profile.defect.map(|defect| defect.correction)
+        }
+        Change::Lock(lock) if is_durable(lock) => {
+            Some("Move to a managed Redis with a durable log, such as MemoryDB.")
+        }
+        _ if prevents(change, Hazard::FullMemory) && original.may_share_servers() => {
+            Some("Keep both the lock and the data on a Redis whose memory never fills, apart from any cache.")
+        }
+        _ => None,
+    }
+}
+
+/// Says how to repair a flawed lock client, going by the diagnosed cause of its failure.
+fn client_repair(cause: Cause) -> Option<String> {
+    match cause {
+        // These have cures that no other client brings.
+        Cause::NotRenewed { .. } => None,
+        _ if cause.is_wait() => None,
+        _ => cure(cause, "grant"),
+    }
+}
+
+/// Returns the code for a fence, or for a lock that shares the data's transaction.
+pub fn recipe(change: &Change, storage: Option<Storage>) -> Option<Recipe> {
+    match change {
+        Change::Fence(fence) => Recipe::fence(storage?, *fence),
+        Change::Lock(lock)
+            if (lock.data, lock.profile().lifetime) == (DataPlacement::WithLock, Lifetime::Transaction) =>
+        {
+            Recipe::lock(server_of(lock)?, lock.profile().is_row_lock)
+        }
+        _ => None,
+    }
 }
 
 /// Returns a change to a design with this lock as a verb phrase that suits any storage.

@@ -115,7 +115,7 @@ fn find_defect(hunts: &mut [(Hunt, Report)], sibling: &str) -> Option<String> {
 fn hunts(name: &str) -> Vec<(Hunt, Report)> {
     let (lock, workload) = (catalogue::lock(name).expect("the lock exists"), &catalogue::WORKLOADS[0]);
     let can_fence =
-        lock.tokens && defaults().conflict(Row { lock, fence: FenceMode::ReadWrite, workload }).is_none();
+        lock.tokens && defaults().conflict(Row { lock, fence: FenceMode::Token, workload }).is_none();
     let prepare = |fence: &str| {
         let mut request = Request::for_defects(name);
         request.fence = Some(fence.to_owned());

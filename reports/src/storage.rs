@@ -46,9 +46,9 @@ impl Storage {
     pub fn fences(self) -> &'static [FenceMode] {
         match self {
             // The application cannot make these two compare a fencing token.
-            Storage::S3 => &[FenceMode::Cas, FenceMode::Idempotency],
+            Storage::S3 => &[FenceMode::Version, FenceMode::Idempotency],
             Storage::Http => &[FenceMode::Idempotency],
-            _ => &[FenceMode::ReadWrite, FenceMode::Cas, FenceMode::Idempotency],
+            _ => &[FenceMode::Token, FenceMode::Version, FenceMode::Idempotency],
         }
     }
 }

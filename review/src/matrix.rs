@@ -197,18 +197,18 @@ fn is_cell(Row { lock, fence, workload }: Row, has_fault: bool) -> bool {
     let is_ledger = workload == plan::unfenced(lock).workload;
     match (is_ledger, fence) {
         (true, FenceMode::Off) => true,
-        (true, fence) => has_fault && (fence == best_fence(lock) || fence == FenceMode::Cas),
+        (true, fence) => has_fault && (fence == best_fence(lock) || fence == FenceMode::Version),
         (_, fence) => has_fault && fence == FenceMode::Idempotency,
     }
 }
 
 /// Returns `token` if the client can send a token with each read, and `version` otherwise.
 fn best_fence(lock: &'static LockInfo) -> FenceMode {
-    let config = RunConfig::new(0, lock, &catalogue::WORKLOADS[0], FenceMode::ReadWrite);
+    let config = RunConfig::new(0, lock, &catalogue::WORKLOADS[0], FenceMode::Token);
     if applies(lock, config.fence) && config.conflict().is_none() {
-        FenceMode::ReadWrite
+        FenceMode::Token
     } else {
-        FenceMode::Cas
+        FenceMode::Version
     }
 }
 
@@ -315,7 +315,7 @@ mod tests {
         let options = Options { threads: 1, stop: Some(&STOP), ..Options::default() };
         let partial = run(plan(3), 3, &options, &tick).unwrap();
         let fit = partial.fits().remove(0);
-        assert_eq!(fit.cells[..2], [Cell::Fenced(FenceMode::ReadWrite), Cell::Unknown]);
+        assert_eq!(fit.cells[..2], [Cell::Fenced(FenceMode::Token), Cell::Unknown]);
         assert!(partial.interrupted && !fit.is_recommended() && !fit.is_for_efficiency(DUPLICATES));
     }
 

@@ -13,6 +13,7 @@
 //!
 //! - `attribution` finds the faults and settings that a failure needs.
 //! - [`remedy`] diagnoses one run and selects the candidates, and `trial` tests each on that run's seed.
+//! - [`instruction`] words a change for the real system.
 //! - [`safeguards`] proposes the settings against a hazard, even if no run has shown it.
 
 pub(crate) mod attribution;

@@ -137,15 +137,15 @@ fn gc_pause_distinguishes_the_fences() {
     let careful = ["redis", "redis-sentinel", "redlock", "redis-no-renewal"];
     let ran = ran_on(|lock| careful.contains(&lock) || lock == "redis-unchecked", "gc-pause", &[]);
     let redis = |fence, count| ran.total("redis", fence, "ledger", count);
-    for fence in [FenceMode::Off, FenceMode::Write, FenceMode::ReadWrite, FenceMode::Cas] {
+    for fence in [FenceMode::Off, FenceMode::Write, FenceMode::Token, FenceMode::Version] {
         assert!(redis(fence, Count::DoubleHolders) > 0, "no fence keeps two holders apart");
     }
     assert!(redis(FenceMode::Off, Count::LostDebits) > 0);
     let by_write = redis(FenceMode::Write, Count::LostDebits);
     assert!(by_write > 0 && by_write < redis(FenceMode::Off, Count::LostDebits));
-    assert_eq!(redis(FenceMode::ReadWrite, Count::LostDebits), 0);
-    assert!(redis(FenceMode::ReadWrite, Count::StaleRejected) > 0);
-    assert_eq!(redis(FenceMode::Cas, Count::LostDebits), 0);
+    assert_eq!(redis(FenceMode::Token, Count::LostDebits), 0);
+    assert!(redis(FenceMode::Token, Count::StaleRejected) > 0);
+    assert_eq!(redis(FenceMode::Version, Count::LostDebits), 0);
     assert!(ran.total("redis", FenceMode::Off, "invoice", Count::DoubleDebits) > 0);
     assert_eq!(ran.total("redis", FenceMode::Idempotency, "invoice", Count::DoubleDebits), 0);
     for lock in careful {
@@ -207,6 +207,6 @@ fn a_delayed_write_loses_debits_without_double_holders() {
     let ran = ran_on(|lock| lock == "redis", "delayed-packet", &[]);
     assert_eq!(ran.total("redis", FenceMode::Off, "ledger", Count::DoubleHolders), 0);
     assert!(ran.total("redis", FenceMode::Off, "ledger", Count::LostDebits) > 0);
-    assert_eq!(ran.total("redis", FenceMode::ReadWrite, "ledger", Count::LostDebits), 0);
+    assert_eq!(ran.total("redis", FenceMode::Token, "ledger", Count::LostDebits), 0);
     assert_eq!(ran.row("redis", FenceMode::Off, "ledger").blamed(), [Party::Holder]);
 }

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 /// The validation that a resource performs before it accepts a request.
+///
+/// The serialized names are part of the history format, so some differ from those that users see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FenceMode {
@@ -11,18 +13,23 @@ pub enum FenceMode {
     /// Rejects a write whose token is below the highest token seen. Reads carry no token.
     Write,
     /// Like [`Write`](Self::Write), but reads also carry a token and raise the highest token seen.
-    ReadWrite,
-    /// Claims the guarantee of [`ReadWrite`](Self::ReadWrite), but keeps the highest token in memory and
+    #[serde(rename = "read-write")]
+    Token,
+    /// Claims the guarantee of [`Token`](Self::Token), but keeps the highest token in memory and
     /// loses it in a crash.
-    ReadWriteInMemory,
-    /// Claims the guarantee of [`ReadWrite`](Self::ReadWrite), but responds to a read before its token is
+    #[serde(rename = "read-write-in-memory")]
+    TokenInMemory,
+    /// Claims the guarantee of [`Token`](Self::Token), but responds to a read before its token is
     /// durable.
-    ReadWriteLazy,
-    /// Claims the guarantee of [`ReadWrite`](Self::ReadWrite), but lets requests with the same token overtake
+    #[serde(rename = "read-write-lazy")]
+    TokenLazy,
+    /// Claims the guarantee of [`Token`](Self::Token), but lets requests with the same token overtake
     /// each other.
-    ReadWriteUnnumbered,
+    #[serde(rename = "read-write-unnumbered")]
+    TokenUnnumbered,
     /// Compare-and-set: rejects a write unless it names the current version.
-    Cas,
+    #[serde(rename = "cas")]
+    Version,
     /// Rejects a charge with a known idempotency key. The key is stored atomically with the charge.
     Idempotency,
 }
@@ -59,11 +66,11 @@ impl FenceMode {
     pub const ALL: [FenceMode; 8] = [
         FenceMode::Off,
         FenceMode::Write,
-        FenceMode::ReadWrite,
-        FenceMode::ReadWriteInMemory,
-        FenceMode::ReadWriteLazy,
-        FenceMode::ReadWriteUnnumbered,
-        FenceMode::Cas,
+        FenceMode::Token,
+        FenceMode::TokenInMemory,
+        FenceMode::TokenLazy,
+        FenceMode::TokenUnnumbered,
+        FenceMode::Version,
         FenceMode::Idempotency,
     ];
 
@@ -73,11 +80,11 @@ impl FenceMode {
         match self {
             FenceMode::Off => nothing,
             FenceMode::Write => FencePromise { tokens: Compared::Writes, ..nothing },
-            FenceMode::ReadWrite
-            | FenceMode::ReadWriteInMemory
-            | FenceMode::ReadWriteLazy
-            | FenceMode::ReadWriteUnnumbered => FencePromise { tokens: Compared::ReadsAndWrites, ..nothing },
-            FenceMode::Cas => FencePromise { versions: true, ..nothing },
+            FenceMode::Token
+            | FenceMode::TokenInMemory
+            | FenceMode::TokenLazy
+            | FenceMode::TokenUnnumbered => FencePromise { tokens: Compared::ReadsAndWrites, ..nothing },
+            FenceMode::Version => FencePromise { versions: true, ..nothing },
             FenceMode::Idempotency => FencePromise { keys: true, ..nothing },
         }
     }

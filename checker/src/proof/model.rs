@@ -387,7 +387,7 @@ impl Facts {
     /// Rejects a token below the highest seen, and otherwise remembers it.
     fn admits_token(&self, storage: &mut Storage, mut token: Token, is_read: bool) -> bool {
         // These fences do not order the requests that share a token.
-        if matches!(self.fence, FenceMode::Write | FenceMode::ReadWriteUnnumbered) {
+        if matches!(self.fence, FenceMode::Write | FenceMode::TokenUnnumbered) {
             token.serial = 0;
         }
         if token < storage.highest {
@@ -395,8 +395,8 @@ impl Facts {
         }
         storage.highest = token;
         match self.fence {
-            FenceMode::ReadWriteInMemory => {}
-            FenceMode::ReadWriteLazy if is_read => {}
+            FenceMode::TokenInMemory => {}
+            FenceMode::TokenLazy if is_read => {}
             _ => storage.durable = token,
         }
         true

@@ -1,9 +1,7 @@
 //! Holds the model to results that are known from theory.
 
 use super::*;
-use crate::proof::FenceMode::{
-    Cas, Idempotency, Off, ReadWrite, ReadWriteInMemory, ReadWriteLazy, ReadWriteUnnumbered,
-};
+use crate::proof::FenceMode::{Idempotency, Off, Token, TokenInMemory, TokenLazy, TokenUnnumbered, Version};
 use crate::proof::Response::Accepted;
 
 /// A correct lease, a client that never retries, and no fence.
@@ -46,14 +44,14 @@ fn seven_steps_defeat_a_check_on_writes_only() {
 
 #[test]
 fn tokens_protect_the_data_unless_one_repeats() {
-    assert_eq!(safe_fences(LEASE), [ReadWrite, ReadWriteUnnumbered, Cas]);
-    assert_eq!(safe_fences(Facts { token_can_repeat: true, ..LEASE }), [Cas]);
-    assert_eq!(safe_fences(Facts { token_can_repeat: true, waits_for_lock: false, ..LEASE }), [Cas]);
+    assert_eq!(safe_fences(LEASE), [Token, TokenUnnumbered, Version]);
+    assert_eq!(safe_fences(Facts { token_can_repeat: true, ..LEASE }), [Version]);
+    assert_eq!(safe_fences(Facts { token_can_repeat: true, waits_for_lock: false, ..LEASE }), [Version]);
 }
 
 #[test]
 fn a_fence_that_forgets_a_token_fails_after_a_restart() {
-    for fence in [ReadWriteInMemory, ReadWriteLazy] {
+    for fence in [TokenInMemory, TokenLazy] {
         assert!(Facts { fence, ..LEASE }.counterexample().unwrap().steps.contains(&Step::Forget));
     }
 }
@@ -83,18 +81,18 @@ fn a_lock_needs_no_fence_if_it_never_ends_or_shares_the_transaction() {
 #[test]
 fn retries_narrow_the_fences_that_suffice() {
     let retrying = |facts, retry_writes| safe_fences(Facts { retry_writes, ..facts });
-    assert_eq!(retrying(LEASE, RetryPolicy::Identical), [ReadWrite, ReadWriteUnnumbered, Cas]);
-    assert_eq!(retrying(LEASE, RetryPolicy::Recompute), [ReadWrite, Cas]);
+    assert_eq!(retrying(LEASE, RetryPolicy::Identical), [Token, TokenUnnumbered, Version]);
+    assert_eq!(retrying(LEASE, RetryPolicy::Recompute), [Token, Version]);
     // A copy of a charge has the same token, so tokens do not stop it.
-    assert_eq!(retrying(CHARGE, RetryPolicy::Identical), [Cas, Idempotency]);
-    assert_eq!(retrying(CHARGE, RetryPolicy::Recompute), [ReadWrite, Cas, Idempotency]);
+    assert_eq!(retrying(CHARGE, RetryPolicy::Identical), [Version, Idempotency]);
+    assert_eq!(retrying(CHARGE, RetryPolicy::Recompute), [Token, Version, Idempotency]);
 }
 
 #[test]
 fn a_job_that_is_repeated_without_a_check_needs_a_key() {
     let redoing = Facts { restart: RestartPolicy::Redo, ..LEASE };
     assert_eq!(safe_fences(redoing), []);
-    assert_eq!(Facts { fence: Cas, ..redoing }.counterexample().unwrap().anomaly, Anomaly::Doubled);
+    assert_eq!(Facts { fence: Version, ..redoing }.counterexample().unwrap().anomaly, Anomaly::Doubled);
     assert_eq!(safe_fences(Facts { job: Job::UncheckedCharge, ..LEASE }), [Idempotency]);
     assert!(Facts { job: Job::BlindCharge, fence: Idempotency, waits_for_lock: false, ..redoing }.is_safe());
     assert!(!Facts { job: Job::BlindCharge, shares_transaction: true, ..LEASE }.is_safe());
@@ -103,7 +101,7 @@ fn a_job_that_is_repeated_without_a_check_needs_a_key() {
 /// A fence that rejected everything would be safe too.
 #[test]
 fn every_client_can_finish_its_job_in_a_safe_design() {
-    for facts in [Facts { fence: ReadWrite, ..LEASE }, Facts { fence: Cas, ..LEASE }] {
+    for facts in [Facts { fence: Token, ..LEASE }, Facts { fence: Version, ..LEASE }] {
         let (mut state, mut written) = (model::State::initial(RETRIES), Vec::new());
         // The first successor is that of the first client which can go on, without a fault.
         while let Some(&(step, next)) = facts.successors(&state).first() {
@@ -123,8 +121,8 @@ fn one_more_retry_changes_no_verdict() {
         for retry_writes in [RetryPolicy::Identical, RetryPolicy::Recompute] {
             let facts = Facts { job, retry_writes, restart: RestartPolicy::Ask, ..LEASE };
             let designs = [
-                Facts { fence: ReadWrite, ..facts },
-                Facts { fence: Cas, waits_for_lock: false, ..facts },
+                Facts { fence: Token, ..facts },
+                Facts { fence: Version, waits_for_lock: false, ..facts },
                 Facts { shares_transaction: true, ..facts },
             ];
             for design in designs {

@@ -238,14 +238,14 @@ fn a_fence_on_writes() {
 
 #[test]
 fn a_fence_on_reads_and_writes() {
-    let line = |read, tokens| fenced(FenceMode::ReadWrite, read, tokens, [0, 1]);
+    let line = |read, tokens| fenced(FenceMode::Token, read, tokens, [0, 1]);
     assert_eq!(line(Some(1), [Some(1), Some(2)]), Line::Kept);
     assert_eq!(line(Some(2), [Some(1), Some(2)]), Line::Broken);
 }
 
 #[test]
 fn conditional_writes() {
-    let line = |bases| fenced(FenceMode::Cas, None, [None, None], bases);
+    let line = |bases| fenced(FenceMode::Version, None, [None, None], bases);
     assert_eq!(line([0, 1]), Line::Kept);
     assert_eq!(line([0, 0]), Line::Broken);
 }

@@ -8,7 +8,7 @@ use crate::story::*;
 
 #[test]
 fn a_clean_history_has_no_anomalies() {
-    let mut story = Story::fenced(FenceMode::ReadWrite);
+    let mut story = Story::fenced(FenceMode::Token);
     story.takes(0, A, 1);
     story.reads(10, A, 1, &[]);
     story.writes(20, A, 1, (0, 1), &[1]);

@@ -129,7 +129,7 @@ pub(super) fn recipe(finding: &Finding) -> Option<Recipe> {
         (Some(Mistake::NoIdempotencyKey), _) => Recipe::fence(Storage::Http, FenceMode::Idempotency),
         (Some(Mistake::OtherConnection(_)), Some(cycle)) => Recipe::transaction(cycle.storage),
         (_, Some(cycle)) if cycle.anomaly == Anomaly::LostUpdate => {
-            Recipe::fence(cycle.storage, FenceMode::Cas)
+            Recipe::fence(cycle.storage, FenceMode::Version)
         }
         _ => None,
     }

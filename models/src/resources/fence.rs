@@ -3,11 +3,11 @@
 //! A fence only admits or rejects a request, which the [`Ledger`](crate::resources::ledger::Ledger) then
 //! executes. Its state, [`Memory`], is stored with the data and is equally durable.
 
-mod cas;
 mod flawed;
 mod idempotency;
 mod off;
-mod read_write;
+mod token;
+mod version;
 mod write;
 
 use std::collections::BTreeSet;
@@ -19,11 +19,11 @@ use serde::{Deserialize, Serialize};
 pub const FENCES: &[FenceInfo] = &[
     off::INFO,
     write::INFO,
-    read_write::INFO,
+    token::INFO,
     flawed::IN_MEMORY,
     flawed::LAZY,
     flawed::UNNUMBERED,
-    cas::INFO,
+    version::INFO,
     idempotency::INFO,
 ];
 

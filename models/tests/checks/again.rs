@@ -58,11 +58,11 @@ fn identical_sends_the_same_debit_again() {
 #[test]
 fn recompute_sends_a_new_debit_and_only_an_ordering_fence_rejects_the_first() {
     for workload in ["ledger", "invoice"] {
-        for fence in [FenceMode::Off, FenceMode::ReadWriteUnnumbered] {
+        for fence in [FenceMode::Off, FenceMode::TokenUnnumbered] {
             let output = run_with(RetryPolicy::Recompute, workload, fence);
             assert_eq!(booked(&output), [DebitId(2), DebitId(1)], "{workload}, {fence:?}");
         }
-        let output = run_with(RetryPolicy::Recompute, workload, FenceMode::ReadWrite);
+        let output = run_with(RetryPolicy::Recompute, workload, FenceMode::Token);
         assert_eq!(booked(&output), [DebitId(2)], "{workload}");
         assert_eq!(refusals(&output), [RefuseReason::Overtaken]);
     }

@@ -60,7 +60,7 @@ fn faults() -> impl Strategy<Value = Vec<Fault>> {
 }
 
 fn config(seed: u64, lock: &str) -> RunConfig {
-    run_config(seed, lock, "ledger", FenceMode::ReadWrite)
+    run_config(seed, lock, "ledger", FenceMode::Token)
 }
 
 proptest! {

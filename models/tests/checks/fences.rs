@@ -59,7 +59,7 @@ fn write_rejects_stale_writes_and_ignores_reads() {
 
 #[test]
 fn read_write_rejects_tokens_below_the_highest_read() {
-    let mut ledger = ledger(FenceMode::ReadWrite);
+    let mut ledger = ledger(FenceMode::Token);
     assert!(matches!(send(&mut ledger, read(2)).1, Response::Record(_)));
     assert_eq!(send(&mut ledger, write(1, 0)).1, Response::Rejected(RefuseReason::StaleToken));
     let stale_read = send(&mut ledger, read(1)).1;
@@ -76,8 +76,8 @@ fn read_write_rejects_a_superseded_request_with_the_same_token() {
         other => other,
     };
     for (mode, late) in [
-        (FenceMode::ReadWrite, Response::Rejected(RefuseReason::Overtaken)),
-        (FenceMode::ReadWriteUnnumbered, Response::Done),
+        (FenceMode::Token, Response::Rejected(RefuseReason::Overtaken)),
+        (FenceMode::TokenUnnumbered, Response::Done),
     ] {
         let mut ledger = ledger(mode);
         assert_eq!(send(&mut ledger, numbered(0)).1, Response::Done);
@@ -94,7 +94,7 @@ fn read_write_rejects_a_superseded_request_with_the_same_token() {
 
 #[test]
 fn fencing_one_of_two_resources_leaves_the_other_unprotected() {
-    let (mut claimed, mut forgotten) = (ledger(FenceMode::ReadWrite), ledger(FenceMode::ReadWrite));
+    let (mut claimed, mut forgotten) = (ledger(FenceMode::Token), ledger(FenceMode::Token));
     assert!(matches!(send(&mut claimed, read(34)).1, Response::Record(_)));
     assert_eq!(send(&mut claimed, write(33, 0)).1, Response::Rejected(RefuseReason::StaleToken));
     assert_eq!(send(&mut forgotten, write(33, 0)).1, Response::Done);
@@ -120,12 +120,12 @@ fn only_read_write_rejects_a_stale_reader() {
         send(&mut ledger, read(33)).1
     };
     assert!(matches!(stale_read(FenceMode::Write), Response::Record(_)));
-    assert_eq!(stale_read(FenceMode::ReadWrite), Response::Rejected(RefuseReason::StaleToken));
+    assert_eq!(stale_read(FenceMode::Token), Response::Rejected(RefuseReason::StaleToken));
 }
 
 #[test]
 fn cas_rejects_a_version_mismatch() {
-    let mut ledger = ledger(FenceMode::Cas);
+    let mut ledger = ledger(FenceMode::Version);
     assert_eq!(send(&mut ledger, write(1, 0)).1, Response::Done);
     assert_eq!(send(&mut ledger, write(9, 0)).1, Response::Rejected(RefuseReason::VersionMismatch));
     assert_eq!(send(&mut ledger, write(1, 1)).1, Response::Done);
@@ -182,7 +182,7 @@ proptest! {
 
     #[test]
     fn cas_never_destroys_an_update_and_versions_never_repeat(requests in requests()) {
-        let mut ledger = ledger(FenceMode::Cas);
+        let mut ledger = ledger(FenceMode::Version);
         let mut version = 0;
         for (_, token, base) in requests {
             match send(&mut ledger, write(token, base)) {

@@ -120,7 +120,7 @@ impl KvLock for MintingLock {
 
 fn minting(source: &str, faults: &[Fault]) -> RunConfig {
     const LOCK: LockInfo = kv_lock::<MintingLock>();
-    let mut config = RunConfig::new(0, &LOCK, catalogue::workload("ledger").unwrap(), FenceMode::ReadWrite);
+    let mut config = RunConfig::new(0, &LOCK, catalogue::workload("ledger").unwrap(), FenceMode::Token);
     config.settings.choose(&COUNTER, source);
     RunConfig { faults: faults.to_vec(), ..config }
 }
@@ -169,7 +169,7 @@ fn a_paused_holder_loses_debits_unless_fenced() {
         let runs = over_seeds(config.clone());
         assert!(runs.iter().any(|run| run.counts.lost_debits > 0));
         assert!(runs.iter().all(|run| run.blame.holder && !run.blame.client && !run.blame.service));
-        let runs = over_seeds(RunConfig { fence: FenceMode::ReadWrite, ..config });
+        let runs = over_seeds(RunConfig { fence: FenceMode::Token, ..config });
         assert!(runs.iter().all(|run| run.counts.lost_debits == 0 && run.contract.tokens == Line::Kept));
     }
 }
@@ -251,7 +251,7 @@ fn a_batch_worker_remembers_versions_between_attempts() {
 }
 
 fn configs(variants: &'static [&'static str]) -> impl Strategy<Value = RunConfig> {
-    let fence = select(&[FenceMode::Off, FenceMode::Write, FenceMode::ReadWrite, FenceMode::Cas]);
+    let fence = select(&[FenceMode::Off, FenceMode::Write, FenceMode::Token, FenceMode::Version]);
     let crash = (select(vec![FaultKind::PowerOff, FaultKind::RestoreBackup]), 0_i64..20_000, 1..5 * SECOND);
     (
         select(variants),

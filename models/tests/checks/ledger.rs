@@ -100,7 +100,7 @@ proptest! {
     fn acknowledged_changes_are_never_lost(
         seed in 0u64..1_000_000,
         workload in prop::sample::select(vec!["ledger", "invoice"]),
-        fence in prop::sample::select(vec![FenceMode::Off, FenceMode::ReadWrite, FenceMode::Cas]),
+        fence in prop::sample::select(vec![FenceMode::Off, FenceMode::Token, FenceMode::Version]),
         fsync_ms in 0u64..1_500,
         crashes in proptest::collection::vec((any::<bool>(), 0i64..20_000, 1i64..1_500), 1..6),
     ) {

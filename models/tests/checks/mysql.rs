@@ -111,7 +111,7 @@ fn a_read_before_the_lock_fixes_the_snapshot_and_is_blamed() {
         assert!(early.is_only_due_to(ClientBug::ReadBeforeLock), "{lock}");
         assert_eq!(early.clone().set("mysql_isolation", "read-committed").blames(), [], "{lock}");
 
-        let (_, fenced) = Setup(RunConfig { fence: FenceMode::Cas, ..early.0.clone() }).run();
+        let (_, fenced) = Setup(RunConfig { fence: FenceMode::Version, ..early.0.clone() }).run();
         assert!(fenced.counts.conflicts > 0 && fenced.findings.is_empty(), "{lock}");
 
         let invoices = Setup(RunConfig { workload: catalogue::workload("invoice").unwrap(), ..early.0 });

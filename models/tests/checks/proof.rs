@@ -77,10 +77,10 @@ fn a_wrongly_declared_fact_is_noticed() {
         assert!(found.iter().any(|contradiction| contradiction.ends_with(expected)), "{expected}: {found:?}");
     };
     let unique = |facts| Facts { token_can_repeat: false, ..facts };
-    notices(&design("redis", FenceMode::ReadWrite), unique, "a proved design corrupts the data");
-    notices(&design("redis", FenceMode::Cas), unique, "a token repeats");
+    notices(&design("redis", FenceMode::Token), unique, "a proved design corrupts the data");
+    notices(&design("redis", FenceMode::Version), unique, "a token repeats");
     let durable = |facts| Facts { grant_can_be_lost: false, ..facts };
-    notices(&design("redis-no-ttl", FenceMode::Cas), durable, "a lock that never ends has two holders");
+    notices(&design("redis-no-ttl", FenceMode::Version), durable, "a lock that never ends has two holders");
     let guarded = |facts| Facts { shares_transaction: true, ..facts };
     notices(
         &design("postgres-advisory-unchecked", FenceMode::Off),
@@ -93,7 +93,7 @@ fn a_wrongly_declared_fact_is_noticed() {
 fn a_version_check_is_proved_under_every_lock_that_leaves_the_data_alone() {
     let locks = catalogue::LOCKS.iter().chain(catalogue::placed_libraries().map(|library| &library.lock));
     for lock in locks {
-        let facts = facts(&design(lock.name, FenceMode::Cas), ServerFaults::CRASHES);
+        let facts = facts(&design(lock.name, FenceMode::Version), ServerFaults::CRASHES);
         assert_eq!(facts.is_safe(), !facts.data_can_roll_back, "{}", lock.name);
     }
 }

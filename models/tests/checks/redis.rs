@@ -190,7 +190,7 @@ fn a_paused_server_executes_buffered_commands_on_resume() {
 fn the_record_and_highest_token_survive_a_kill_and_a_power_loss() {
     for what in [FaultKind::Kill, FaultKind::PowerOff] {
         let mut config = config("redis");
-        config.fence = FenceMode::ReadWrite;
+        config.fence = FenceMode::Token;
         let fault = at_second_grant(what, "ledger", Some(SECOND / 2));
         let (output, analysis) = with(config, fault);
         assert_eq!(output.end, RunEnd::Quiescent);
@@ -253,7 +253,7 @@ proptest! {
         pause_s in 1i64..30,
         drift in 0i64..400,
     ) {
-        let mut config = run_config(seed, lock, "ledger", FenceMode::ReadWrite);
+        let mut config = run_config(seed, lock, "ledger", FenceMode::Token);
         config.drift_ppm = -drift..=drift;
         let pause = temporary(GC_PAUSE, role("holder"), at_point(point, passing), pause_s * SECOND);
         let (output, analysis) = with(config, pause);

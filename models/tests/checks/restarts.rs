@@ -124,13 +124,14 @@ fn redo_records_its_retry_and_debits_twice() {
 
 #[test]
 fn cas_accepts_a_redone_write_that_read_the_new_version() {
-    let with_cas = |seed| RunConfig { fence: FenceMode::Cas, ..config("ledger", RestartPolicy::Redo, seed) };
+    let with_cas =
+        |seed| RunConfig { fence: FenceMode::Version, ..config("ledger", RestartPolicy::Redo, seed) };
     assert!((0..SEEDS).any(|seed| double_debits(&run(&with_cas(seed))) > 0));
 }
 
 #[test]
 fn a_redone_charge_is_rejected_for_its_key_or_for_naming_no_version() {
-    for fence in [FenceMode::Idempotency, FenceMode::Cas] {
+    for fence in [FenceMode::Idempotency, FenceMode::Version] {
         for seed in 0..SEEDS {
             let mut config = config("invoice", RestartPolicy::Redo, seed);
             config.fence = fence;

@@ -13,7 +13,7 @@ use crate::support::faults::{MS, SECOND, after_event, at_time, every, node, perm
 use crate::support::runs::{analysed, choose, judged, run_config, set};
 
 fn shared(seed: u64, lock: &str, settings: &str) -> RunConfig {
-    let mut config = run_config(seed, lock, "ledger", FenceMode::Cas);
+    let mut config = run_config(seed, lock, "ledger", FenceMode::Version);
     config.settings.choose(&DATA, "shared");
     for (name, option) in settings.split_whitespace().map(|setting| setting.split_once('=').unwrap()) {
         choose(&mut config, name, option);

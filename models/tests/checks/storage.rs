@@ -188,17 +188,17 @@ proptest! {
 
     #[test]
     fn a_journal_of_hdfs_is_the_fence_read_write(steps in steps()) {
-        agree::<JournalNode>(FenceMode::ReadWrite, &steps)?;
+        agree::<JournalNode>(FenceMode::Token, &steps)?;
     }
 
     #[test]
     fn ledgers_of_bookkeeper_are_the_fence_read_write(steps in steps()) {
-        agree::<Ledgers>(FenceMode::ReadWrite, &steps)?;
+        agree::<Ledgers>(FenceMode::Token, &steps)?;
     }
 
     #[test]
     fn generations_are_the_fence_cas(steps in steps()) {
-        agree::<Generations>(FenceMode::Cas, &steps)?;
+        agree::<Generations>(FenceMode::Version, &steps)?;
     }
 }
 
@@ -206,7 +206,7 @@ proptest! {
 /// increasing version detects it.
 #[test]
 fn an_etag_has_the_aba_problem() {
-    let mut ledger = Ledger::new(fence(FenceMode::Cas), 100);
+    let mut ledger = Ledger::new(fence(FenceMode::Version), 100);
     let mut send =
         |request| ledger.handle(&Traced { op: OpId(0), worker: WorkerId(0), hold: Some(Hold(1)), request }).1;
     let read = || Request::Read { token: None, serial: 0 };

@@ -73,7 +73,8 @@ impl Fit {
     pub fn is_recommended(&self) -> bool {
         // A short search does not show that a failover keeps the data or tokens that asynchronous replicas
         // lack. Only a version check on separate storage needs nothing from the lock's servers.
-        let needs_servers = self.lock.data != DataPlacement::Separate || self.fence() != Some(FenceMode::Cas);
+        let needs_servers =
+            self.lock.data != DataPlacement::Separate || self.fence() != Some(FenceMode::Version);
         let is_exposed = needs_servers && self.lock.profile().has_async_replicas;
         // A lock apart from the data cannot do without a fence, however clean its searches.
         self.keeps_data()
@@ -119,7 +120,7 @@ impl Fit {
     /// Returns `true` if fencing tokens were needed and kept the data correct, even where the service failed.
     pub(crate) fn is_saved_by_tokens(&self) -> bool {
         let is_enough = |cell: Cell| {
-            matches!(cell, Cell::NotApplicable | Cell::Held) || cell.fence() == Some(FenceMode::ReadWrite)
+            matches!(cell, Cell::NotApplicable | Cell::Held) || cell.fence() == Some(FenceMode::Token)
         };
         !self.fails_without_fault() && self.fence().is_some() && self.counted().all(is_enough)
     }

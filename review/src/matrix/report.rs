@@ -84,7 +84,7 @@ pub(crate) fn answer(matrix: &Matrix) -> Label {
     options.sort();
     let option = |(fence, locks): &(Option<FenceMode>, Vec<&str>)| match fence {
         None => format!("{}, writing through the lock to its own store", either(locks)),
-        Some(FenceMode::Cas) => {
+        Some(FenceMode::Version) => {
             format!("{} with a version check, in a storage that loses no write", either(locks))
         }
         Some(_) => format!("{} with fencing tokens on reads and writes", either(locks)),

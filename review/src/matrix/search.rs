@@ -129,7 +129,7 @@ impl Task {
 
     /// Returns the fences to try, weakest first.
     fn fences(&self) -> Vec<FenceMode> {
-        distinct([FenceMode::Off, best_fence(self.lock), FenceMode::Cas])
+        distinct([FenceMode::Off, best_fence(self.lock), FenceMode::Version])
     }
 
     /// Returns the cell, and whether only the model shows that the next weaker fence fails. A run outweighs a proof.

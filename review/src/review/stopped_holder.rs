@@ -104,7 +104,7 @@ mod tests {
         let mut given = Design::defaults();
         settings.split_whitespace().chain(["lease=20s"]).for_each(|setting| given.set(setting).unwrap());
         let row =
-            Row { lock: catalogue::lock(lock).unwrap(), fence: FenceMode::Cas, workload: &WORKLOADS[0] };
+            Row { lock: catalogue::lock(lock).unwrap(), fence: FenceMode::Version, workload: &WORKLOADS[0] };
         Design::new(&given, row).unwrap().with_max_outage(60_000_000_000)
     }
 

@@ -108,10 +108,10 @@ pub fn recipe(change: &Change, storage: Option<Storage>) -> Option<Recipe> {
 pub fn action(own: &LockInfo, change: &Change) -> String {
     let text = match change {
         Change::Set(name, value) => return setting(Some(own), name, value),
-        Change::Fence(FenceMode::Cas) => {
+        Change::Fence(FenceMode::Version) => {
             "have the storage reject a write unless the data still has the version that was read (compare-and-set)"
         }
-        Change::Fence(FenceMode::ReadWrite) => {
+        Change::Fence(FenceMode::Token) => {
             "send the lock's fencing token with every read and write, and have the storage reject an older one"
         }
         Change::Fence(FenceMode::Idempotency) => {

@@ -255,12 +255,12 @@ fn diagnose(case: &Case<'_>, finding: &Finding) -> Option<Diagnosis> {
         Blame::Service(fault) => service::service(case, finding, fault),
         // The tokens have failed, so the only fence to propose is a version check, which needs none.
         Blame::Token(_) if is_flushed(case, finding) => {
-            Diagnosis::of(&server::FLUSH).with(fences(case, finding, &[FenceMode::Cas]))
+            Diagnosis::of(&server::FLUSH).with(fences(case, finding, &[FenceMode::Version]))
         }
         Blame::Token(_) if has_evicted_counter(case, finding) => Diagnosis::of(&server::EVICTED_COUNTER)
             .with(case.against(Hazard::EvictedCounter))
-            .with(fences(case, finding, &[FenceMode::Cas])),
-        Blame::Token(_) => blamed.with(fences(case, finding, &[FenceMode::Cas])).with(corrected(case)),
+            .with(fences(case, finding, &[FenceMode::Version])),
+        Blame::Token(_) => blamed.with(fences(case, finding, &[FenceMode::Version])).with(corrected(case)),
         Blame::Resource(fault) => service::resource(case, finding, fault),
         Blame::Unexplained => return None,
     };
@@ -315,5 +315,5 @@ fn fences(case: &Case<'_>, finding: &Finding, modes: &[FenceMode]) -> Vec<Change
 
 /// Proposes `token` if the resource uses a flawed variant of it.
 fn repaired_fence(case: &Case<'_>, finding: &Finding) -> Option<Change> {
-    fence::info(current_fence(case, finding)).is_flawed.then_some(Change::Fence(FenceMode::ReadWrite))
+    fence::info(current_fence(case, finding)).is_flawed.then_some(Change::Fence(FenceMode::Token))
 }

@@ -137,7 +137,7 @@ impl Design {
         let Row { lock, fence, workload } = self.row;
         let (name, title) = (lock.name, storage.title());
         // The owner of an API can add any check, although a review cannot advise that.
-        let checks_tokens = storage == Storage::Http || storage.fences().contains(&FenceMode::ReadWrite);
+        let checks_tokens = storage == Storage::Http || storage.fences().contains(&FenceMode::Token);
         let why = if lock.data != DataPlacement::Separate && server_of(lock) != Some(storage) {
             format!(
                 "{name} keeps the data in the lock's own store, not in {title}\n{}",

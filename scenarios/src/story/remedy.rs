@@ -192,8 +192,8 @@ fn first_check(plot: &Plot<'_>, remedy: &Remedy, finding: &Finding) -> Option<St
 /// Introduces the fence that is a candidate as a second line of defence, if there is one.
 fn backstop(plot: &Plot<'_>, remedy: &Remedy, finding: &Finding) -> Option<String> {
     let (ledger, act) = (plot.cast.resource(finding.resource), plot.words().act);
-    let has_cas = remedy.candidates.contains(&Change::Fence(FenceMode::Cas));
-    let example = if has_cas { ", such as a check of the record's version" } else { "" };
+    let has_version = remedy.candidates.contains(&Change::Fence(FenceMode::Version));
+    let example = if has_version { ", such as a check of the record's version" } else { "" };
     Some(match remedy.candidates.iter().find(|change| matches!(change, Change::Fence(_)))? {
         Change::Fence(FenceMode::Idempotency) => {
             format!("With any lock, an idempotency key lets the {ledger} reject a second {act}.")

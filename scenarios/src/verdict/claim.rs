@@ -193,7 +193,7 @@ pub fn has_failed(row: &RowResult) -> bool {
 /// repeating a charge, which takes an idempotency key.
 pub fn sound_fences(workload: &WorkloadInfo) -> &'static [FenceMode] {
     match workload.anomaly {
-        Harm::LostDebits => &[FenceMode::ReadWrite, FenceMode::Cas],
+        Harm::LostDebits => &[FenceMode::Token, FenceMode::Version],
         Harm::DoubleDebits => &[FenceMode::Idempotency],
     }
 }

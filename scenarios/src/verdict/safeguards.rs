@@ -139,7 +139,7 @@ impl Design {
             retries.push(BlindRetry::Job);
         }
         // With tokens on reads, the read for the second write makes the resource reject the first.
-        if config.retry_writes == RetryPolicy::Recompute && fence != FenceMode::ReadWrite {
+        if config.retry_writes == RetryPolicy::Recompute && fence != FenceMode::Token {
             retries.push(BlindRetry::Write);
         }
         retries

@@ -30,12 +30,12 @@ fn takeaway_reflects_which_fences_were_tried() {
     scenario.workloads.truncate(1);
     let with = |fences: &[FenceMode]| takeaway(&scenario, &of_lock(&scenario, "redis", fences, 10), "redis");
     assert!(with(&[FenceMode::Off]).contains("no fence was tried"));
-    assert!(with(&[FenceMode::Off, FenceMode::Cas]).contains("version"));
+    assert!(with(&[FenceMode::Off, FenceMode::Version]).contains("version"));
 
     // No fence can restore a write that never reached the standby.
     let scenario = builtin::find("database-failover").unwrap().scenario().unwrap();
     let lock = "postgres-patroni-for-update";
-    let results = of_lock(&scenario, lock, &[FenceMode::Off, FenceMode::Cas], 5);
+    let results = of_lock(&scenario, lock, &[FenceMode::Off, FenceMode::Version], 5);
     assert!(takeaway(&scenario, &results, lock).contains("with every fence tried"));
 }
 
@@ -43,7 +43,7 @@ fn takeaway_reflects_which_fences_were_tried() {
 #[test]
 fn a_write_fence_is_never_credited_for_read_modify_write() {
     let scenario = gc_pause();
-    let fences = [FenceMode::Off, FenceMode::Write, FenceMode::ReadWrite];
+    let fences = [FenceMode::Off, FenceMode::Write, FenceMode::Token];
     let results = of_lock(&scenario, "zookeeper", &fences, 10);
     let write = results.rows.iter().find(|row| row.row.fence == FenceMode::Write).unwrap();
     assert_eq!(write.data(), Verdict::Pass, "10 seeds show nothing");

@@ -20,7 +20,7 @@ fn config(scenario: &str, lock: &str, set: &[&str]) -> RunConfig {
     set.iter().for_each(|flag| scenario.set(flag).unwrap());
     let (lock, workload) = (catalogue::lock(lock).unwrap(), catalogue::workload("ledger").unwrap());
     let with = |fence| scenario.run_config(Row { lock, fence, workload }, 1);
-    let fenced = lock.tokens.then(|| with(FenceMode::ReadWrite)).filter(|config| config.conflict().is_none());
+    let fenced = lock.tokens.then(|| with(FenceMode::Token)).filter(|config| config.conflict().is_none());
     fenced.unwrap_or_else(|| with(FenceMode::Off))
 }
 

@@ -47,7 +47,7 @@ fn header() -> Header {
         }],
         resources: vec![Resource {
             name: "bank".to_owned(),
-            fence: FenceMode::ReadWrite,
+            fence: FenceMode::Token,
             with_lock: false,
             balance: 100_000,
         }],

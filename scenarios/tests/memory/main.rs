@@ -58,7 +58,7 @@ fn six_thousand_debits_take_ten_kilobytes_each() {
 #[test]
 fn allocation_is_linear_in_the_jobs_wherever_the_ledger_is() {
     for row in [
-        ("redis", "ledger", FenceMode::ReadWrite),
+        ("redis", "ledger", FenceMode::Token),
         ("redis", "batch", FenceMode::Idempotency),
         ("etcd-is-owner", "ledger", FenceMode::Off),
         ("etcd-is-owner", "invoice", FenceMode::Idempotency),

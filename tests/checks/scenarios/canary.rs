@@ -73,7 +73,7 @@ fn a_correct_fence_is_not_blamed() {
 #[test]
 fn each_lost_debit_names_the_broken_fence() {
     let scenario = gc_pause();
-    let row = scenario.rows().into_iter().find(|row| row.fence == FenceMode::ReadWrite).unwrap();
+    let row = scenario.rows().into_iter().find(|row| row.fence == FenceMode::Token).unwrap();
     let lost = (0..50).flat_map(|seed| {
         let mut config = scenario.run_config(row, seed);
         config.make_fence = broken;

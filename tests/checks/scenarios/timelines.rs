@@ -198,7 +198,7 @@ impl Recording {
     }
 
     fn read(&mut self, at: u64, line: &Line) {
-        let token = line.token.filter(|_| self.mode == FenceMode::ReadWrite);
+        let token = line.token.filter(|_| self.mode == FenceMode::Token);
         let mut op = self.op(&line.actor, F::Read);
         (op.hold, op.resource, op.token) = (self.holds.get(&line.actor).copied(), Some(ResourceId(0)), token);
         match self.send(at, &op, Request::Read { token, serial: 0 }) {
@@ -326,7 +326,7 @@ fn figures(case: &Case) -> Expected {
         stuck_to: times.stuck_to_ns.map(|ns| ns / MS),
         unfenced: data(&analysis),
         fenced_writes: data(&analysed(case, FenceMode::Write).1),
-        fenced_reads_and_writes: data(&analysed(case, FenceMode::ReadWrite).1),
+        fenced_reads_and_writes: data(&analysed(case, FenceMode::Token).1),
     }
 }
 
@@ -347,6 +347,6 @@ fn the_fence_does_not_affect_ownership_or_belief() {
             let analysis = analysed(case, mode).1;
             (analysis.windows, analysis.pairs, analysis.times.stuck_ns, analysis.times.ghost_owner_ns)
         };
-        assert_eq!(views(FenceMode::Off), views(FenceMode::ReadWrite), "case {}", case.id);
+        assert_eq!(views(FenceMode::Off), views(FenceMode::Token), "case {}", case.id);
     }
 }

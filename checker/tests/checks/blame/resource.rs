@@ -13,7 +13,7 @@ fn rule_5_tokens_that_do_not_order_the_grants() {
         (TokenOrigin::Clock, client(A, ClientBug::Token(TokenOrigin::Clock))),
     ] {
         // A's token is the larger one, though its grant is the older one.
-        let mut story = Story::fenced(FenceMode::ReadWrite);
+        let mut story = Story::fenced(FenceMode::Token);
         story.lock().tokens = origin;
         story.tokens_come_with_grants = origin == TokenOrigin::WithGrant;
         story.takes(0, A, 7);

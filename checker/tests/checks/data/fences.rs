@@ -32,7 +32,7 @@ fn a_fence_compares_with_the_highest_token_not_the_last() {
 #[test]
 fn a_charge_may_name_no_version_and_a_write_may_not() {
     for (f, line) in [(F::Charge, Line::Kept), (F::Write, Line::Broken)] {
-        let mut story = Story::fenced(FenceMode::Cas);
+        let mut story = Story::fenced(FenceMode::Version);
         story.takes(0, A, 1);
         let sent = if f == F::Charge {
             story.charges(10, A, 1, 1, 1)
@@ -68,13 +68,13 @@ fn losing_unacknowledged_state_in_a_crash_is_no_violation() {
 
 #[test]
 fn a_response_after_a_crash_acknowledges_the_lost_token() {
-    use fencepost_checker::history::FenceMode::{Cas, Idempotency, ReadWrite, Write};
+    use fencepost_checker::history::FenceMode::{Idempotency, Token, Version, Write};
     for (fence, bar, is_answered, line) in [
         (Write, None, true, Line::Broken),
-        (ReadWrite, None, true, Line::Broken),
+        (Token, None, true, Line::Broken),
         (Write, None, false, Line::Kept),
         (Write, Some(1), true, Line::Kept),
-        (Cas, None, true, Line::Kept),
+        (Version, None, true, Line::Kept),
         (Idempotency, None, true, Line::Kept),
     ] {
         let mut story = Story::fenced(fence);
@@ -96,7 +96,7 @@ fn a_response_after_a_crash_acknowledges_the_lost_token() {
 #[test]
 fn a_write_fence_ignores_reads() {
     // An old read may return an old version.
-    let mut story = Story::fenced(FenceMode::Cas);
+    let mut story = Story::fenced(FenceMode::Version);
     story.takes(0, A, 1);
     story.writes(10, A, 1, (0, 1), &[1]);
     let read = story.invoke(20, A, F::Read, 1);

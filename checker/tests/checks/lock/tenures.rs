@@ -220,7 +220,7 @@ fn a_release_without_a_grant_id_is_matched_by_worker() {
 
 #[test]
 fn each_refused_read_counts() {
-    let mut story = Story::fenced(FenceMode::ReadWrite);
+    let mut story = Story::fenced(FenceMode::Token);
     story.takes(0, A, 1);
     for t in [100, 200] {
         let read = story.invoke(t, A, F::Read, 1);

@@ -49,7 +49,7 @@ impl World {
         };
         match fence {
             _ if fence.promise().compares_tokens(!is_write) => is_stale(),
-            FenceMode::Cas if is_write && base_version(op) != Some(account.record.version) => {
+            FenceMode::Version if is_write && base_version(op) != Some(account.record.version) => {
                 Some(RefuseReason::VersionMismatch)
             }
             FenceMode::Idempotency if op.idempotency_key.is_some_and(|key| account.keys.contains(&key)) => {

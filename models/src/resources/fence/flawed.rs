@@ -6,7 +6,7 @@
 
 use fencepost_checker::history::{FenceMode, RefuseReason};
 
-use super::read_write::ReadWriteFence;
+use super::token::TokenFence;
 use super::{Fence, FenceInfo, Memory, Proof};
 
 /// The condition that a variant violates.
@@ -21,7 +21,7 @@ struct Flawed(Flaw);
 
 pub(super) const IN_MEMORY: FenceInfo = FenceInfo {
     name: "token-in-memory",
-    mode: FenceMode::ReadWriteInMemory,
+    mode: FenceMode::TokenInMemory,
     summary: "checks tokens, with a bug: a restart loses the highest token",
     rule: "has a fence with a bug (fence token-in-memory): reads and writes carry a token, and it \
            rejects any token below the highest it has seen. But it keeps that token only in memory, so a \
@@ -32,7 +32,7 @@ pub(super) const IN_MEMORY: FenceInfo = FenceInfo {
 
 pub(super) const LAZY: FenceInfo = FenceInfo {
     name: "token-lazy",
-    mode: FenceMode::ReadWriteLazy,
+    mode: FenceMode::TokenLazy,
     summary: "checks tokens, with a bug: a read returns before its token is durable",
     rule: "has a fence with a bug (fence token-lazy): reads and writes carry a token, and it rejects \
            any token below the highest it has seen. But a read's token becomes durable only with the next \
@@ -43,7 +43,7 @@ pub(super) const LAZY: FenceInfo = FenceInfo {
 
 pub(super) const UNNUMBERED: FenceInfo = FenceInfo {
     name: "token-unnumbered",
-    mode: FenceMode::ReadWriteUnnumbered,
+    mode: FenceMode::TokenUnnumbered,
     summary: "checks tokens, but not the order within one: unsafe if a holder writes twice",
     rule: "has a fence (fence token-unnumbered): reads and writes carry a token, and it rejects any \
            token below the highest it has seen. It cannot order two requests with the same token",
@@ -60,11 +60,11 @@ impl Flawed {
 
 impl Fence for Flawed {
     fn admit_read(&self, memory: &mut Memory, proof: Proof) -> Result<(), RefuseReason> {
-        ReadWriteFence.admit_read(memory, self.mask(proof))
+        TokenFence.admit_read(memory, self.mask(proof))
     }
 
     fn admit_write(&self, memory: &mut Memory, proof: Proof, version: u64) -> Result<(), RefuseReason> {
-        ReadWriteFence.admit_write(memory, self.mask(proof), version)
+        TokenFence.admit_write(memory, self.mask(proof), version)
     }
 
     fn persists_reads(&self) -> bool {

@@ -150,7 +150,7 @@ fn a_lease_expires_early_after_a_failover_only_if_the_old_primary_still_renews_i
 fn a_stale_read_from_a_deposed_primary_loses_debits_only_without_a_proved_fence() {
     let case = stored("a-write-follows-a-read-from-a-deposed-primary");
     assert!(analysis(&case).counts.lost_debits > 0);
-    for fence in [FenceMode::ReadWrite, FenceMode::Cas] {
+    for fence in [FenceMode::Token, FenceMode::Version] {
         assert_eq!(analysis(&Case { fence, ..case.clone() }).counts.lost_debits, 0, "{fence:?}");
     }
 }

@@ -69,7 +69,7 @@ impl<'a> Tile<'a> {
     fn new(search: Option<&'a Search>, matrix: &Matrix, program: &Program) -> Self {
         let unsearched = if matrix.interrupted { Cell::Unknown } else { Cell::NotApplicable };
         let cell = search.map_or(unsearched, |search| search.cell);
-        let is_severe = cell.fence() == Some(FenceMode::Cas);
+        let is_severe = cell.fence() == Some(FenceMode::Version);
         // The untimed model allows a loss, but no run has reproduced it.
         let is_only_possible = search.is_some_and(Search::is_only_possible);
         let fence = if is_severe { "version" } else { "token" };

@@ -70,12 +70,12 @@ impl Evidence<'_> {
         let design = self.design;
         // Without a lock, every client would repeat the external call of every job.
         let can_retry = design.row.workload.anomaly == Harm::LostDebits
-            && design.available_fences().contains(&FenceMode::Cas);
+            && design.available_fences().contains(&FenceMode::Version);
         // The tests without a lock have no server to fail, so they would hide what the lock's servers do to
         // the data.
         let hides_defect = design.holds_data() && self.has_unreliable_servers();
         let none = catalogue::lock("none").filter(|_| design.has_lock() && can_retry && !hides_defect)?;
-        Some(self.switch_to(none, FenceMode::Cas))
+        Some(self.switch_to(none, FenceMode::Version))
     }
 
     /// Returns `true` if the lock's servers can lose writes, fill up, or be unavailable for too long.

@@ -30,7 +30,7 @@ use crate::file::change::Change;
 use crate::verdict::Case;
 
 /// The fences that prevent a lost update by a stale holder.
-const SOUND: [FenceMode; 2] = [FenceMode::ReadWrite, FenceMode::Cas];
+const SOUND: [FenceMode; 2] = [FenceMode::Token, FenceMode::Version];
 
 /// Diagnoses a correct holder that was late.
 pub(super) fn holder(case: &Case<'_>, finding: &Finding) -> Diagnosis {
@@ -60,7 +60,7 @@ pub(super) fn bug(case: &Case<'_>, finding: &Finding, culprit: WorkerId, bug: Cl
     let no_retries = retries.then(|| Change::Set("retry_writes", "never".to_owned()));
     let blamed = Diagnosis::new(Cause::Blamed(finding.blame));
     match bug {
-        ClientBug::NoLock => blamed.with(fences(case, finding, &[FenceMode::Cas])),
+        ClientBug::NoLock => blamed.with(fences(case, finding, &[FenceMode::Version])),
         ClientBug::NoCheck
         | ClientBug::CheckedTooEarly
         | ClientBug::IgnoredCheck

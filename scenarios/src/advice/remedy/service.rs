@@ -60,7 +60,7 @@ pub(super) fn service(case: &Case<'_>, finding: &Finding, fault: ServiceFault) -
         }
     };
     // A service that loses grants may lose its tokens too, and a version check needs nothing from it.
-    diagnosis.with(fences(case, finding, &[FenceMode::Cas]))
+    diagnosis.with(fences(case, finding, &[FenceMode::Version]))
 }
 
 /// Diagnoses a broken guarantee of the resource. If the data is on the lock's servers, a lost write has the

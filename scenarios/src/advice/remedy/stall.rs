@@ -59,7 +59,7 @@ pub(super) fn diagnose(case: &Case<'_>) -> Option<(Diagnosis, Option<Stall>)> {
     // The token counter has gone back, so it must become durable, or the fence must do without it.
     if (is_livelock || is_unfinished) && is_fenced_out(case) {
         let durable = Diagnosis::of(&unobtained::FENCED_OUT).with(durability(case));
-        return Some((durable.with(corrected(case)).with([Change::Fence(FenceMode::Cas)]), None));
+        return Some((durable.with(corrected(case)).with([Change::Fence(FenceMode::Version)]), None));
     }
     // A client kept the lock after its last job. Only renewals or an open session keep a lock for good.
     if case.liveness.is_some_and(|liveness| liveness.recovery == Recovery::Leaked) {

@@ -84,7 +84,7 @@ impl Premise {
             Premise::SharedTransaction => Facts { shares_transaction: false, ..facts },
             Premise::ReadUnderLock => Facts { reads_before_lock: true, ..facts },
             Premise::DurableToken if fence.compares_tokens(true) => {
-                Facts { fence: FenceMode::ReadWriteInMemory, ..facts }
+                Facts { fence: FenceMode::TokenInMemory, ..facts }
             }
             // All clients want to make the one charge, so this covers a job that is delivered again.
             Premise::DoneCheck if facts.job == Job::CheckedCharge => {
@@ -92,8 +92,8 @@ impl Premise {
             }
             Premise::SameKey if fence.keys => Facts { fence: FenceMode::Off, ..facts },
             Premise::RetryCheck if is_update && retries => Facts { restart: RestartPolicy::Redo, ..facts },
-            Premise::NumberedAttempts if facts.fence == FenceMode::ReadWrite => {
-                Facts { fence: FenceMode::ReadWriteUnnumbered, ..facts }
+            Premise::NumberedAttempts if facts.fence == FenceMode::Token => {
+                Facts { fence: FenceMode::TokenUnnumbered, ..facts }
             }
             Premise::NoRedelivery if is_update && facts.restart == RestartPolicy::Forget => {
                 Facts { restart: RestartPolicy::Redo, ..facts }

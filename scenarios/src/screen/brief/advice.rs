@@ -11,8 +11,8 @@ use crate::screen::conclusion::standing::alternatives;
 use crate::screen::conclusion::{listed, takeaways};
 use crate::verdict::{Claim, LockVerdict};
 
-const TOKEN: FenceMode = FenceMode::ReadWrite;
-const VERSION: FenceMode = FenceMode::Cas;
+const TOKEN: FenceMode = FenceMode::Token;
+const VERSION: FenceMode = FenceMode::Version;
 
 /// Lists locks as `a, b and c`.
 pub(super) fn names(locks: &[&str]) -> String {

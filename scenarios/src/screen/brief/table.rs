@@ -130,9 +130,9 @@ fn heading(count: Count) -> Option<(&'static str, &'static str)> {
 pub(super) fn definitions(fences: &[FenceMode], is_introduced: bool) -> Option<String> {
     let mut checks = Vec::from_iter(fences.iter().rev().filter_map(|fence| match fence {
         FenceMode::Off => None,
-        FenceMode::ReadWrite | FenceMode::Cas if is_introduced => None,
+        FenceMode::Token | FenceMode::Version if is_introduced => None,
         FenceMode::Write => Some("a token on writes only"),
-        FenceMode::Cas => Some("the data's version"),
+        FenceMode::Version => Some("the data's version"),
         FenceMode::Idempotency => Some("the job's idempotency key"),
         _ => Some("the holder's token (a number that rises with each grant)"),
     }));

@@ -116,8 +116,8 @@ fn either(locks: &[&LockVerdict<'_>]) -> String {
 fn check(fence: FenceMode) -> String {
     match fence {
         FenceMode::Idempotency => "idempotency keys".to_owned(),
-        FenceMode::Cas => "versions".to_owned(),
-        FenceMode::ReadWrite => "fencing tokens".to_owned(),
+        FenceMode::Version => "versions".to_owned(),
+        FenceMode::Token => "fencing tokens".to_owned(),
         _ => format!("fencing tokens ({})", fence_name(fence)),
     }
 }

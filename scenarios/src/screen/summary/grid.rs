@@ -173,7 +173,7 @@ fn define_fences(fences: &[FenceMode]) -> String {
         let what = match fence {
             FenceMode::Off => continue,
             FenceMode::Write => "a token on writes",
-            FenceMode::Cas => "the record's version",
+            FenceMode::Version => "the record's version",
             FenceMode::Idempotency => "a key for each charge",
             _ => "a token on every request",
         };

@@ -76,7 +76,7 @@ fn a_proof_that_does_not_rest_on_the_lock_has_none_of_its_conditions() {
 fn every_lock_with_tokens_says_which_number_they_are() {
     let libraries = catalogue::placed_libraries().map(|library| &library.lock);
     for lock in catalogue::LOCKS.iter().chain(libraries).filter(|lock| lock.tokens) {
-        let config = RunConfig::new(0, lock, &WORKLOADS[0], FenceMode::ReadWrite);
+        let config = RunConfig::new(0, lock, &WORKLOADS[0], FenceMode::Token);
         assert!(LockTerms::of(&config).token.is_some(), "{}", lock.name);
     }
 }

@@ -7,17 +7,17 @@ use super::{Fence, FenceInfo, Memory, Proof};
 
 pub(super) const INFO: FenceInfo = FenceInfo {
     name: "token",
-    mode: FenceMode::ReadWrite,
+    mode: FenceMode::Token,
     summary: "rejects a read or write whose token is below the highest seen",
     rule: "has a fence (fence token): reads and writes carry a token, and it rejects any token below \
            the highest it has seen",
     is_flawed: false,
-    make: || Box::new(ReadWriteFence),
+    make: || Box::new(TokenFence),
 };
 
-pub(super) struct ReadWriteFence;
+pub(super) struct TokenFence;
 
-impl Fence for ReadWriteFence {
+impl Fence for TokenFence {
     fn admit_read(&self, memory: &mut Memory, proof: Proof) -> Result<(), RefuseReason> {
         memory.check_token_and_serial(proof)
     }

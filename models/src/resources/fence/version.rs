@@ -6,17 +6,17 @@ use super::{Fence, FenceInfo, Memory, Proof};
 
 pub(super) const INFO: FenceInfo = FenceInfo {
     name: "version",
-    mode: FenceMode::Cas,
+    mode: FenceMode::Version,
     summary: "rejects a write that is not based on the current version",
     rule: "checks versions instead of tokens (fence version, or compare-and-set): it rejects a write if the record \
            has changed since the read that the write is based on",
     is_flawed: false,
-    make: || Box::new(Cas),
+    make: || Box::new(Version),
 };
 
-pub(super) struct Cas;
+pub(super) struct Version;
 
-impl Fence for Cas {
+impl Fence for Version {
     fn admit_read(&self, _: &mut Memory, _: Proof) -> Result<(), RefuseReason> {
         Ok(())
     }

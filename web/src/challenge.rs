@@ -83,7 +83,7 @@ pub(crate) const CHALLENGES: &[Challenge] = &[
         goal: LOST_DEBIT,
     },
     Challenge {
-        name: "etcd-token-fence",
+        name: "etcd-read-write-fence",
         title: "Make the token fence reject a write",
         hint: "Repeat the attack that beat the write fence.",
         lesson: "The new holder's read raised the ledger's highest token, so the stale write was rejected.",

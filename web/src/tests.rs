@@ -300,7 +300,7 @@ fn solution(challenge: &Challenge) -> Value {
         "two-holders" => json!([fault("pause", "client-1", 2_000, 16_000)]),
         "redis-server" => json!([clock_step("redis", 3_500)]),
         "etcd" => json!([late_write_of("client-2", 16_000)]),
-        "etcd-write-fence" | "etcd-token-fence" => json!([late_write_of("client-2", 11_500)]),
+        "etcd-write-fence" | "etcd-read-write-fence" => json!([late_write_of("client-2", 11_500)]),
         "redlock" => json!(["redis-1", "redis-2", "redis-3"].map(|node| clock_step(node, 2_000))),
         name => panic!("{name} has no known solution"),
     }

@@ -59,7 +59,7 @@ fn invalid_definitions_are_rejected() {
         (lock("default", "x", &[]), "reserved"),
         (lock("none", "x", &[]), "reserved"),
         (lock("x", "redis", &[]), "reserved"),
-        (LockInfo { name: "x", ..LOCKS[0] }, "built-in family"),
+        (LockInfo { name: "x", ..*catalogue::lock("etcd").unwrap() }, "built-in family"),
         (lock("x", "x", &[count("lease")]), "prefix"),
         (lock("x", "x", &[count("drift_ppm")]), "reserved"),
         (lock("x", "x", &[count("x_a"), count("x_a")]), "twice"),

@@ -1,6 +1,6 @@
 //! Chooses the run that stands for many, on a screen, on a page or in a suggested command.
 //!
-//! [`most_telling`] chooses among the runs that a result has counted, and [`search`] where none has been run yet.
+//! `most_telling` chooses among the runs that a result has counted, and [`search`] where none has been run yet.
 //! [`shrink`] then looks for a smaller run with the same failure.
 
 pub mod search;

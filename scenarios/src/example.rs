@@ -5,6 +5,7 @@
 
 pub mod search;
 pub mod shrink;
+pub(crate) mod story;
 
 use std::cmp::Reverse;
 

@@ -13,5 +13,6 @@ pub mod recurrence;
 pub(crate) mod rows;
 pub mod settings;
 pub mod summary;
+pub(crate) mod table;
 pub mod test_case;
 mod unit;

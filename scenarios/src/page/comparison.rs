@@ -16,12 +16,16 @@ use crate::RowResult;
 use crate::definition::expectation::Count;
 use crate::definition::fence_names::fence_name;
 use crate::screen::conclusion::{anomaly_name, availability, standing};
+use crate::screen::table::legend::{MARKS, NO_TOKEN, UNPROVEN, UNTESTED, checked_by};
+use crate::screen::table::{fences_of, holder_columns, most_holders};
 use crate::verdict::{Claim, LockVerdict, Standing};
 
 /// The size of a bar at 100 %, in pixels.
 const BAR: (u32, u32) = (52, 12);
 /// The shortest bar, as a share of the full one. A rare anomaly must still be visible.
 const BAR_SHARE_MIN: f64 = 0.04;
+/// The cell of a row that withstood its test.
+const HELD: &str = "✓ 0";
 
 #[derive(Template)]
 #[template(path = "comparison.html")]
@@ -30,6 +34,7 @@ pub(super) struct Comparison {
     anomaly: &'static str,
     /// The column titles under "double holders" and under `anomaly`.
     columns: [Vec<&'static str>; 2],
+    fences: Vec<FenceMode>,
     lines: Vec<Line>,
     /// Whether each lock's name links to its section.
     is_linked: bool,
@@ -59,16 +64,13 @@ struct Cell {
 impl Comparison {
     pub(super) fn new(locks: &[LockVerdict<'_>]) -> Comparison {
         let rows: Vec<&RowResult> = locks.iter().flat_map(|lock| lock.rows.clone()).collect();
-        let has_run = |fence: &FenceMode| rows.iter().any(|row| row.row.fence == *fence);
-        let fences: Vec<FenceMode> = FenceMode::ALL.into_iter().filter(has_run).collect();
-        // Double holders get one column for all fences, because a fence protects only the data.
-        let mut fencing: Vec<bool> = fences.iter().map(|fence| *fence != FenceMode::Off).collect();
-        fencing.dedup();
+        let fences = fences_of(locks);
+        let title = |fence, fenced| if fence == FenceMode::Off { "no fence" } else { fenced };
         let line = |lock: &LockVerdict<'_>| Line {
             lock: lock.lock.name,
             verdict: Badge::new(standing::signal(lock), standing::label(lock)),
             cells: [
-                fencing.iter().map(|is_fenced| holders(lock, *is_fenced)).collect(),
+                holder_columns(&fences).map(|fences| holders(lock, fences)).collect(),
                 fences.iter().map(|fence| debits(lock, *fence)).collect(),
             ],
             outage: availability::longest(&lock.rows).map_or("n/a".to_owned(), |(_, time)| time),
@@ -77,13 +79,11 @@ impl Comparison {
         Comparison {
             anomaly: anomaly_name(&rows),
             columns: [
-                fencing.iter().map(|is_fenced| if *is_fenced { "fenced" } else { "no fence" }).collect(),
-                fences
-                    .iter()
-                    .map(|fence| if *fence == FenceMode::Off { "no fence" } else { fence_name(*fence) })
-                    .collect(),
+                holder_columns(&fences).map(|fences| title(fences[0], "fenced")).collect(),
+                fences.iter().map(|&fence| title(fence, fence_name(fence))).collect(),
             ],
             lines: locks.iter().map(line).collect(),
+            fences,
             is_linked: false,
         }
     }
@@ -94,30 +94,23 @@ impl Comparison {
     }
 
     /// Defines the marks and fences that the chart has.
-    fn legend(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+    fn legend(&self) -> impl Iterator<Item = (&'static str, String)> {
         let cells = self.lines.iter().flat_map(|line| &line.cells).flatten();
-        let texts = cells.map(|cell| cell.as_ref().map_or("n/a", |cell| cell.text.as_str()));
-        let used: Vec<&str> = texts.chain(self.columns[1].iter().copied()).collect();
-        let terms = [
-            ("✓ 0", "was tested, and held."),
-            ("0*", "is not guaranteed."),
-            ("?", "was not tested."),
-            ("n/a", "marks a lock without tokens."),
-            ("write", "checks a token on writes."),
-            ("token", "checks a token on every request."),
-            ("version", "checks the record's version."),
-            ("idempotency", "checks a key for each charge."),
-        ];
-        terms.into_iter().filter(move |(term, _)| used.contains(term))
+        let used =
+            Vec::from_iter(cells.map(|cell| cell.as_ref().map_or(NO_TOKEN, |cell| cell.text.as_str())));
+        let marks = [(HELD, "was tested, and held.")].into_iter().chain(MARKS);
+        let marks = marks
+            .filter(move |(mark, _)| used.contains(mark))
+            .map(|(mark, meaning)| (mark, meaning.to_owned()));
+        let define = |&fence| Some((fence_name(fence), format!("checks {}.", checked_by(fence)?)));
+        marks.chain(self.fences.iter().filter_map(define))
     }
 }
 
-/// Returns the double holders without a fence, or under the fence that had the most.
-fn holders(lock: &LockVerdict<'_>, is_fenced: bool) -> Option<Cell> {
+/// Returns the double holders under the one of these fences that had the most.
+fn holders(lock: &LockVerdict<'_>, fences: &[FenceMode]) -> Option<Cell> {
     let runs = |row: &RowResult| row.tally(Count::DoubleHolders).seeds;
-    let rows = lock.rows.iter().filter(|row| (row.row.fence != FenceMode::Off) == is_fenced);
-    // In a tie, a row that did not test mutual exclusion wins, so that its zero is not shown as a pass.
-    let row = rows.max_by_key(|row| (runs(row), row.exclusion() == Verdict::Unknown))?;
+    let row = most_holders(lock, fences, runs)?;
     Some(match runs(row) {
         0 if row.exclusion() == Verdict::Unknown => Cell::zero(row, Claim::NotTested),
         0 if lock.standing == Standing::Withstands => Cell::zero(row, Claim::Withstands),
@@ -140,9 +133,9 @@ impl Cell {
     /// Returns a cell without an anomaly. It is a pass only if the design withstood a test.
     fn zero(row: &RowResult, claim: Claim) -> Cell {
         let (signal, text, detail) = match claim {
-            Claim::NotTested => (Signal::Unknown, "?", "not tested".to_owned()),
-            Claim::Withstands => (Signal::Pass, "✓ 0", detail(0, row)),
-            _ => (Signal::Unknown, "0*", detail(0, row)),
+            Claim::NotTested => (Signal::Unknown, UNTESTED, "not tested".to_owned()),
+            Claim::Withstands => (Signal::Pass, HELD, detail(0, row)),
+            _ => (Signal::Unknown, UNPROVEN, detail(0, row)),
         };
         Cell { signal, text: text.to_owned(), detail, bar: String::new() }
     }

@@ -208,8 +208,8 @@ fn headline(
     for locks in others {
         let decision = Decision::new(locks);
         if decision.signal() <= Signal::Warn {
-            let advice = decision.fence_advice().unwrap_or("see the failures under Details".to_owned());
-            notes.push(format!("For the {} workload, {advice}.", workload(locks)));
+            let advice = decision.fence_advice().unwrap_or("see the failures under Details.".to_owned());
+            notes.push(format!("For the {} workload, {advice}", workload(locks)));
         }
     }
     if let Some(measurement) = scenario.measurement() {

@@ -1,6 +1,6 @@
 //! The default output of `fencepost scenario`: one screen with the story of one run, a small table and the conclusion.
 //!
-//! `example` chooses the run, `table` counts the anomalies, and `advice` says what each failing lock needs. With
+//! `example` tells the story, and `advice` says what each failing lock needs. With
 //! `--set`, the table of `comparison` shows what the settings changed instead. The four *headline* scenarios show only
 //! the locks of their `lineup`. The full tables are in `screen::summary`.
 
@@ -8,7 +8,6 @@ mod advice;
 mod comparison;
 mod example;
 mod lineup;
-mod table;
 
 use fencepost_checker::history::FenceMode;
 use fencepost_input::shell::Program;
@@ -23,6 +22,8 @@ use crate::screen::conclusion::{CleanNote, clean_notes, warnings, workload_in_br
 use crate::screen::grouping::workloads;
 use crate::screen::injected::injected;
 use crate::screen::summary::{self, Judgement, View};
+use crate::screen::table;
+use crate::screen::table::legend::define_fences;
 use crate::verdict::comparison::Comparison;
 use crate::verdict::{LockVerdict, Verdicts};
 use crate::{Results, RowResult, Scenario};
@@ -100,10 +101,8 @@ impl<'a> Brief<'a> {
         let shows_write = !wanted.fences.is_empty()
             || scenario.fences.is_some()
             || locks.iter().any(|lock| lock.failed_fences() == [FenceMode::Write]);
-        let is_shown = |fence: &FenceMode| {
-            locks.iter().any(|lock| lock.row(*fence).is_some()) && (shows_write || *fence != FenceMode::Write)
-        };
-        let fences = FenceMode::ALL.into_iter().filter(is_shown).collect();
+        let mut fences = table::fences_of(&locks);
+        fences.retain(|fence| shows_write || *fence != FenceMode::Write);
         let example =
             Example::of(scenario, &locks, results.first_seed, change.map(|change| &change.lines[0]));
         Brief { scenario, results, change, verdicts, locks, fences, example }
@@ -149,12 +148,23 @@ impl<'a> Brief<'a> {
     /// Returns the table of anomalies, with the lineup's conditions and the definitions of the fences beneath it.
     fn table(&self, lineup: Option<&Lineup>) -> Vec<Block> {
         let conditions = lineup.map(|lineup| format!("Every run has the fault. {}", lineup.conditions));
-        let defines_fences = self.example.as_ref().is_some_and(|example| example.defines_fences);
-        let notes = conditions.into_iter().chain(table::definitions(&self.fences, defines_fences));
-        [table::grid(&self.locks, &self.fences, self.scenario.focus())]
+        let notes = conditions.into_iter().chain(self.definitions());
+        [table::brief(&self.locks, &self.fences, self.scenario.focus())]
             .into_iter()
             .chain(notes.map(Block::Note))
             .collect()
+    }
+
+    /// Says what the fences of the table check, except those that the story has introduced.
+    fn definitions(&self) -> Option<String> {
+        let is_introduced = self.example.as_ref().is_some_and(|example| example.defines_fences);
+        let mut fences = self.fences.clone();
+        fences.retain(|fence| !is_introduced || ![FenceMode::Token, FenceMode::Version].contains(fence));
+        let has_tokens = !is_introduced && fences.iter().any(|fence| fence.promise().has_bar());
+        Some(
+            define_fences(&fences)?
+                + if has_tokens { " A token is a number that rises with each grant." } else { "" },
+        )
     }
 
     /// Suggests the replay of the example run. `has_story` says whether the screen has room for its story.

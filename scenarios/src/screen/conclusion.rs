@@ -14,6 +14,7 @@ use fencepost_models::catalogue;
 use fencepost_models::workload::WorkloadInfo;
 use fencepost_reports::document::Block;
 use fencepost_reports::numbers::{grouped, with_units};
+use fencepost_reports::wording::enumeration;
 
 use crate::definition::expectation::{Count, Measure};
 use crate::output::command_line;
@@ -49,6 +50,11 @@ pub fn listed(locks: &[&str]) -> String {
     let is_baseline = |name| catalogue::lock(name).is_some_and(|lock| lock.is_unlocked());
     Vec::from_iter(locks.iter().map(|&name| if is_baseline(name) { "the unlocked baseline" } else { name }))
         .join(", ")
+}
+
+/// Lists locks as `a, b and c`.
+pub(crate) fn names(locks: &[&str]) -> String {
+    enumeration(&Vec::from_iter(locks.iter().map(|name| listed(&[name]))))
 }
 
 /// Formats names as `etcd, consul or chubby`.

@@ -33,6 +33,14 @@ pub(crate) fn locks_by<K: PartialEq>(
     group(by_lock(results).into_iter().filter_map(|(lock, rows)| Some((key(&rows)?, lock))))
 }
 
+/// Returns the rows of one workload, in table order.
+pub(crate) fn rows_of<'a>(
+    results: &'a Results,
+    workload: &WorkloadInfo,
+) -> impl Iterator<Item = &'a RowResult> {
+    results.rows.iter().filter(move |row| row.row.workload == workload)
+}
+
 /// Returns the distinct workloads, in table order.
 pub(crate) fn workloads(results: &Results) -> Vec<&'static WorkloadInfo> {
     group(results.rows.iter().map(|row| (row.row.workload, ())))

@@ -1,7 +1,6 @@
 //! The result of `fencepost scenario` as one document, at each level of [`Detail`]. The HTML report has the same
 //! sections. The default screen, which tells the story of one run, is in `brief`.
 
-mod grid;
 pub(crate) mod judged;
 mod overview;
 pub(crate) mod prediction;
@@ -19,7 +18,7 @@ use fencepost_reports::render::terminal;
 use crate::example::{Choice, Shows, most_telling};
 use crate::output::command_line;
 use crate::screen::conclusion::availability::has_notable_outage;
-use crate::screen::grouping::workloads;
+use crate::screen::grouping::{rows_of, workloads};
 use crate::screen::notes::Notes;
 use crate::screen::rows;
 use crate::verdict::Verdicts;
@@ -121,7 +120,7 @@ fn workload_table(
     notes: &Notes,
     width: usize,
 ) -> Vec<Block> {
-    let rows: Vec<&RowResult> = of_workload(results, workload).collect();
+    let rows: Vec<&RowResult> = rows_of(results, workload).collect();
     vec![
         Block::Title(format!("{}: {}", workload.name, workload.summary)),
         Block::Note("Runs with each anomaly (one run per seed), with 95 % confidence intervals:".to_owned()),
@@ -133,10 +132,6 @@ fn workload_table(
 /// Returns what the suggested commands of a scenario need, in parentheses after a space, or nothing.
 pub(crate) fn note(scenario: &Scenario) -> String {
     command_line::note(scenario).map(|note| format!(" ({note})")).unwrap_or_default()
-}
-
-fn of_workload<'a>(results: &'a Results, workload: &WorkloadInfo) -> impl Iterator<Item = &'a RowResult> {
-    results.rows.iter().filter(move |row| row.row.workload == workload)
 }
 
 /// Formats the seed range: `seeds 0 to 299`, `seed 7`.

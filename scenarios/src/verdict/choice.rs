@@ -41,18 +41,6 @@ impl<'a> Choice<'a> {
         Choice { locks, fences, fenced, unfenced }
     }
 
-    /// Returns `true` if the recommended fences protected this lock.
-    pub fn is_fenced(&self, lock: &LockVerdict<'_>) -> bool {
-        self.fenced.iter().any(|fenced| fenced.lock == lock.lock)
-    }
-
-    /// Returns `true` if every lock that failed is among the recommended ones, with a fence or without.
-    pub fn covers_all(&self) -> bool {
-        self.locks
-            .iter()
-            .all(|lock| !lock.standing.is_failure() || self.is_fenced(lock) || lock.needs_no_fence())
-    }
-
     /// Returns the locks that need no fence against this fault, but do against a pause. Only a lock that
     /// shares its store with the data can stop a paused holder's write by itself.
     pub fn exposed_to_pauses(&self) -> Vec<&'a LockVerdict<'a>> {

@@ -49,7 +49,7 @@ fn report_is_deterministic_and_complete_without_javascript() {
     for expected in [
         "class=\"overlap\"",
         "Decided here:</b> client-2 IS PAUSED by garbage collection",
-        "Against this fault, make the storage check",
+        "a fence. Check the version on each write",
         "token",
     ] {
         assert!(text.find(expected).is_some_and(|offset| offset < script), "{expected}");

@@ -29,11 +29,20 @@ fn answer(html: &str) -> String {
 #[ignore = "slow: cargo test-slow runs it"]
 fn slow_the_answer_recommends_what_was_tested_and_held() {
     for (flags, advice) in [
-        ("gc-pause --library=redisson", "make the storage check versions."),
-        ("gc-pause --lock=redis --lock=consul", "make the storage check fencing tokens or versions."),
-        ("gc-pause --lock=redis --workload=invoice", "make the storage check idempotency keys."),
+        ("gc-pause --library=redisson", "redisson needs a fence. Check the version on each write."),
+        (
+            "gc-pause --lock=redis --lock=consul",
+            "redis needs a fence. Check the version on each write, or a token on each read and write.",
+        ),
+        (
+            "gc-pause --lock=redis --workload=invoice",
+            "redis needs a fence. Check an idempotency key for each invoice.",
+        ),
         ("gc-pause --lock=postgres-for-update", "use postgres-for-update and accept outages"),
-        ("lost-fsync --lock=redis --lock=postgres-for-update", "make the storage check versions with redis."),
+        (
+            "lost-fsync --lock=redis --lock=postgres-for-update",
+            "redis needs a fence. Check the version on each write. Tokens fail here",
+        ),
     ] {
         let answer = answer(&scenario_report(flags));
         assert!(answer.starts_with(&format!("Against this fault, {advice}")), "{flags}: {answer}");

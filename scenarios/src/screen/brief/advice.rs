@@ -1,23 +1,15 @@
 //! The conclusion of `scenario`'s default screen: what each failing lock needs, and whether the runs were linearizable.
 
-use fencepost_checker::analysis::Line;
 use fencepost_checker::history::FenceMode;
 use fencepost_reports::document::Block;
-use fencepost_reports::wording::{capitalised, enumeration};
+use fencepost_reports::wording::capitalised;
 
 use super::lineup::Lineup;
 use crate::RowResult;
+use crate::screen::conclusion::decision::{advised_fence, needs_fence};
 use crate::screen::conclusion::standing::alternatives;
-use crate::screen::conclusion::{listed, takeaways};
+use crate::screen::conclusion::{names, takeaways};
 use crate::verdict::{Claim, LockVerdict};
-
-const TOKEN: FenceMode = FenceMode::Token;
-const VERSION: FenceMode = FenceMode::Version;
-
-/// Lists locks as `a, b and c`.
-pub(super) fn names(locks: &[&str]) -> String {
-    enumeration(&Vec::from_iter(locks.iter().map(|name| listed(&[name]))))
-}
 
 /// States what each failing lock needs. `shown` are the fences of the table.
 pub(super) fn on_failures(
@@ -26,10 +18,11 @@ pub(super) fn on_failures(
     lineup: Option<&Lineup>,
 ) -> Vec<Block> {
     let durability = lineup.and_then(|lineup| lineup.durability);
+    let fence = advised_fence(|fence| locks.iter().any(|lock| lock.has_wrong_data() && lock.supports(fence)));
     let (mut fenced, mut rest, mut durability_lines) = (Vec::new(), Vec::new(), Vec::new());
     for lock in locks {
         match durability {
-            _ if lock.has_wrong_data() && lock.supports(VERSION) => fenced.push(lock),
+            _ if lock.has_wrong_data() && fence.is_some_and(|fence| lock.supports(fence)) => fenced.push(lock),
             Some((durability, _)) if lock.has_lost_commits() => durability_lines.push(Block::line(format!(
                 "{} has the ledger on the failed server here. Whatever the lock or fence, data on that server needs {durability}.",
                 lock.lock.name
@@ -37,8 +30,10 @@ pub(super) fn on_failures(
             _ => rest.push(lock.clone()),
         }
     }
-    let mut blocks =
-        Vec::from_iter(needs_fence(&fenced).into_iter().chain(takeaways(&rest)).map(Block::Title));
+    // A lock's name keeps its case, but the baseline is described in words.
+    let advice = fence.map(|fence| needs_fence(&fenced, fence));
+    let advice = advice.map(|text| if fenced[0].is_baseline() { capitalised(&text) } else { text });
+    let mut blocks = Vec::from_iter(advice.into_iter().chain(takeaways(&rest)).map(Block::Title));
     blocks.extend(durability_lines);
     // This table has no mark for a zero that is not guaranteed, so such fences are named.
     let is_chance = |fence: &FenceMode| {
@@ -55,35 +50,13 @@ pub(super) fn on_failures(
     blocks
 }
 
-/// Advises the locks whose data a version check has saved.
-fn needs_fence(locks: &[&LockVerdict<'_>]) -> Option<String> {
-    let with_tokens = Vec::from_iter(locks.iter().filter_map(|lock| Some((lock, lock.row(TOKEN)?))));
-    let failing = Vec::from_iter(
-        with_tokens.iter().filter(|(lock, _)| !lock.supports(TOKEN)).map(|(lock, _)| lock.lock.name),
-    );
-    let tokens = if with_tokens.is_empty() {
-        ".".to_owned()
-    } else if failing.is_empty() {
-        ", or a token on each read and write.".to_owned()
-    } else if with_tokens.iter().all(|(_, row)| row.contract.tokens == Line::Broken) {
-        ". Tokens fail here: they repeat or go back.".to_owned()
-    } else {
-        format!(". Do not rely on tokens with {}.", names(&failing))
-    };
-    let need = if locks.len() == 1 { "needs" } else { "need" };
-    let all = Vec::from_iter(locks.iter().map(|verdict| verdict.lock.name));
-    // A lock's name keeps its case, but the baseline is described in words.
-    let subject = if locks.first()?.is_baseline() { capitalised(&names(&all)) } else { names(&all) };
-    Some(format!("{subject} {need} a fence. Check the version on each write{tokens}"))
-}
-
 /// Compares the runs without a fence and with a version check. Returns `None` unless all of them were decided.
 pub(super) fn linearizability(locks: &[LockVerdict<'_>]) -> Option<String> {
     let is_decided =
         |row: &&RowResult| row.linearizability.ledger.unknown + row.linearizability.lock.unknown == 0;
     let rows =
         |fence| locks.iter().map(|lock| lock.row(fence).filter(is_decided)).collect::<Option<Vec<_>>>();
-    let (unfenced, fenced) = (rows(FenceMode::Off)?, rows(VERSION)?);
+    let (unfenced, fenced) = (rows(FenceMode::Off)?, rows(FenceMode::Version)?);
     let locks_where = |rows: &[&RowResult], is_wanted: fn(&RowResult) -> bool| {
         Vec::from_iter(rows.iter().filter(|row| is_wanted(row)).map(|result| result.row.lock.name))
     };

@@ -10,12 +10,12 @@ use fencepost_reports::numbers::{exact, grouped, with_units};
 use fencepost_reports::signal::{Label, Signal};
 use fencepost_reports::wording::{capitalised, enumeration};
 
-use super::advice::names;
 use crate::definition::expectation::Count;
 use crate::definition::fence_names::fence_name;
 use crate::definition::parameters::Origin;
 use crate::design::Test;
 use crate::screen::conclusion::availability::{has_notable_outage, longest};
+use crate::screen::conclusion::names;
 use crate::screen::conclusion::{anomaly_name, either, listed};
 use crate::verdict::comparison::{Anomaly, Comparison, Condition, Effect, Line};
 use crate::{Row, RowResult, Scenario};

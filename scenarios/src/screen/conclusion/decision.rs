@@ -1,15 +1,19 @@
-//! The headline of a scenario's HTML report: which lock or fence to choose for a workload.
+//! Says which fence or lock to choose for a workload, on the default screen and in the headline of the HTML report.
 
+use fencepost_checker::analysis::Line;
 use fencepost_checker::history::FenceMode;
 use fencepost_reports::signal::Signal;
 
-use super::availability;
 use super::standing::signal;
-use crate::definition::fence_names::fence_name;
+use super::{availability, names};
 use crate::verdict::{Choice, LockVerdict, Standing};
 
 /// A larger group is not named if it has all the locks.
 const NAMED_MAX: usize = 3;
+/// More locks that need a fence are counted, and not named.
+const LISTED_MAX: usize = 5;
+
+const TOKEN_CHECK: &str = "a token on each read and write";
 
 /// An outage is mentioned from this many milliseconds.
 const NOTABLE_OUTAGE_MS: u64 = 10_000;
@@ -44,7 +48,7 @@ impl<'a> Decision<'a> {
             self.choice.locks.iter().flat_map(|lock| &lock.rows).any(|row| !row.faults.is_empty());
         let scope = if has_faults { "Against this fault" } else { "In this scenario" };
         if let Some(advice) = self.advice() {
-            return format!("{scope}, {advice}.");
+            return format!("{scope}, {advice}");
         }
         let failed =
             Vec::from_iter(self.choice.locks.iter().copied().filter(|lock| lock.standing.is_failure()));
@@ -64,21 +68,19 @@ impl<'a> Decision<'a> {
         }
     }
 
-    /// Returns every supported option, or `None` if there is none.
+    /// Returns every supported option, or `None` if there is none. It starts within a sentence.
     pub(crate) fn advice(&self) -> Option<String> {
-        let options: Vec<String> = [self.fence_advice(), self.lock_advice()].into_iter().flatten().collect();
-        (!options.is_empty()).then(|| options.join(", or "))
+        match (self.fence_advice(), self.lock_advice()) {
+            (Some(fence), Some(lock)) => Some(format!("{fence} Or {lock}")),
+            (fence, lock) => fence.or(lock),
+        }
     }
 
-    /// Recommends the fences. It names their locks if they did not rescue every lock that failed.
+    /// Recommends a fence for the locks that it rescued.
     pub(crate) fn fence_advice(&self) -> Option<String> {
-        let checks: Vec<String> = self.choice.fences.iter().map(|fence| check(*fence)).collect();
-        let advice = format!("make the storage check {}", checks.join(" or "));
-        match &self.choice.fenced[..] {
-            [] => None,
-            _ if self.choice.covers_all() => Some(advice),
-            fenced => Some(format!("{advice} with {}", either(fenced))),
-        }
+        let fence = advised_fence(|fence| self.choice.fences.contains(&fence))?;
+        let rescued = self.choice.fenced.iter().copied().filter(|lock| lock.supports(fence));
+        Some(needs_fence(&Vec::from_iter(rescued), fence))
     }
 
     /// Recommends the locks that held unfenced, with their price and their limit.
@@ -94,7 +96,7 @@ impl<'a> Decision<'a> {
             [only] => format!("; {} still needs a fence against pauses", name(only)),
             _ => "; every lock with a lease still needs a fence against pauses".to_owned(),
         };
-        (!locks.is_empty()).then(|| format!("use {}{price}{limit}", either(locks)))
+        (!locks.is_empty()).then(|| format!("use {}{price}{limit}.", either(locks)))
     }
 }
 
@@ -112,12 +114,41 @@ fn either(locks: &[&LockVerdict<'_>]) -> String {
     super::either(&locks.iter().map(|verdict| verdict.lock.name).collect::<Vec<_>>())
 }
 
-/// Names what the storage checks under a fence.
-fn check(fence: FenceMode) -> String {
-    match fence {
-        FenceMode::Idempotency => "idempotency keys".to_owned(),
-        FenceMode::Version => "versions".to_owned(),
-        FenceMode::Token => "fencing tokens".to_owned(),
-        _ => format!("fencing tokens ({})", fence_name(fence)),
+/// Returns the fence to advise among the supported ones. A version check comes first, because it needs no token.
+pub(crate) fn advised_fence(is_supported: impl Fn(FenceMode) -> bool) -> Option<FenceMode> {
+    [FenceMode::Version, FenceMode::Token, FenceMode::Idempotency]
+        .into_iter()
+        .find(|fence| is_supported(*fence))
+}
+
+/// Advises the locks whose data an [`advised_fence`] has saved. There is at least one.
+pub(crate) fn needs_fence(locks: &[&LockVerdict<'_>], fence: FenceMode) -> String {
+    let subject = match locks.len() {
+        1 => format!("{} needs", name(locks[0])),
+        ..=LISTED_MAX => format!("{} need", names(&Vec::from_iter(locks.iter().map(|lock| lock.lock.name)))),
+        count => format!("{count} locks need"),
+    };
+    let check = match fence {
+        FenceMode::Version => format!("the version on each write{}", on_tokens(locks)),
+        FenceMode::Token => format!("{TOKEN_CHECK}."),
+        _ => format!("an idempotency key for each {}.", locks[0].rows[0].row.workload.words.job),
+    };
+    format!("{subject} a fence. Check {check}")
+}
+
+/// Ends the advice of a version check with whether tokens would do as well.
+fn on_tokens(locks: &[&LockVerdict<'_>]) -> String {
+    let with_tokens =
+        Vec::from_iter(locks.iter().filter_map(|lock| Some((lock, lock.row(FenceMode::Token)?))));
+    let failing = with_tokens.iter().filter(|(lock, _)| !lock.supports(FenceMode::Token));
+    let failing = Vec::from_iter(failing.map(|(lock, _)| lock.lock.name));
+    if with_tokens.is_empty() {
+        ".".to_owned()
+    } else if failing.is_empty() {
+        format!(", or {TOKEN_CHECK}.")
+    } else if with_tokens.iter().all(|(_, row)| row.contract.tokens == Line::Broken) {
+        ". Tokens fail here: they repeat or go back.".to_owned()
+    } else {
+        format!(". Do not rely on tokens with {}.", names(&failing))
     }
 }

@@ -4,13 +4,15 @@ use fencepost_input::shell::Program;
 use fencepost_reports::document::Block;
 use fencepost_reports::numbers::with_units;
 
-use super::grid::{grid, legend};
 use super::{View, note, prediction, verdicts};
 use crate::output::command_line;
 use crate::screen::conclusion::{self, CleanNote};
 use crate::screen::grouping::{by_lock, locks_by, workloads};
 use crate::screen::injected::injected;
 use crate::screen::measured::adapter_errors;
+use crate::screen::table;
+use crate::screen::table::legend::legend;
+use crate::screen::unit::Unit;
 use crate::verdict::Verdicts;
 use crate::{Results, Scenario};
 
@@ -30,7 +32,10 @@ pub(super) fn sections(scenario: &Scenario, results: &Results, view: View<'_>) -
     let all_fit = by_lock(results).len() * workloads.len() <= TABLE_LINES_MAX;
     let (tabled, others) = workloads.split_at(if all_fit { workloads.len() } else { 1 });
     let verdicts = Verdicts::of(scenario, results);
-    let grids = Vec::from_iter(tabled.iter().map(|workload| grid(results, &verdicts, workload)));
+    // All workloads decide the unit, because their tables share one legend.
+    let unit = Unit::of(&results.rows);
+    let grids =
+        Vec::from_iter(tabled.iter().map(|workload| table::full(&verdicts.of_workload(workload), unit)));
     let legend = Block::Note(legend(results, tabled, &grids));
     let tables = Vec::from_iter(grids.into_iter().map(|grid| [Block::Grid(grid)])).join(&Block::Gap);
 

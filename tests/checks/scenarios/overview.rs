@@ -121,7 +121,7 @@ fn the_printed_commands_repeat_the_selected_rows() {
 #[test]
 fn a_fence_is_recommended_only_where_the_data_was_wrong_without_it() {
     let text = one_line(&run("scenario slow-downstream --seeds 3").stdout);
-    assert!(text.contains("prevented by idempotency: redis-naive."), "{text}");
+    assert!(text.contains("redis-naive needs a fence. Check an idempotency key for each invoice."), "{text}");
     let text = one_line(&run("scenario gc-pause --lock redis --set pause=1s --seeds 3 --all").stdout);
     assert!(text.contains("redis: no failure here") && !text.contains("prevented by"), "{text}");
     let text = run("scenario gc-pause --lock redis --vary pause=1s,2s --seeds 3").stdout;

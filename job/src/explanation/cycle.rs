@@ -336,7 +336,12 @@ impl<'r> History<'r> {
         let read = stale.map(|stale| stale.read).or(first)?;
         let later = self.writes().filter(|act| act.sent.instance == read.sent.instance && act.index >= index);
         let act = later.min_by_key(|act| !self.is_damaged(act))?;
-        Some(Race { anomaly: Anomaly::StaleRead, read, write: stale.map_or(act, |stale| stale.write), act })
+        Some(Race {
+            anomaly: Anomaly::IndirectCheckThenAct,
+            read,
+            write: stale.map_or(act, |stale| stale.write),
+            act,
+        })
     }
 
     fn rank(&self, Race { anomaly, read, write, act }: Race<'_>) -> Rank {

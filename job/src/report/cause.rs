@@ -14,9 +14,8 @@ pub(super) fn anomaly_names(anomaly: Anomaly) -> [&'static str; 2] {
         Anomaly::LostUpdate => ["lost-update", "a lost update"],
         Anomaly::WriteSkew => ["write-skew", "write skew"],
         Anomaly::DuplicateInsert => ["duplicate-insert", "a duplicate insert after a check"],
-        Anomaly::CheckThenAct => ["check-then-act", "a check-then-act race"],
+        Anomaly::CheckThenAct | Anomaly::IndirectCheckThenAct => ["check-then-act", "a check-then-act race"],
         Anomaly::ReadSkew => ["read-skew", "read skew"],
-        Anomaly::StaleRead => ["stale-read", "a stale read"],
         Anomaly::Deadlock => ["deadlock", "a deadlock"],
     }
 }
@@ -78,7 +77,7 @@ fn advice_on_cycle(Cycle { anomaly, data, storage, .. }: &Cycle) -> String {
             "Change {data} first, in an UPDATE whose WHERE clause repeats the check, and do the work only if that \
              matches a row. A crash in between loses the work, unless both are in one transaction."
         ),
-        (Anomaly::StaleRead, _) => format!(
+        (Anomaly::IndirectCheckThenAct, _) => format!(
             "Hold one lock from before the read of {data} until after the write that relies on it, and take it \
              wherever {data} is changed."
         ),

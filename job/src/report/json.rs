@@ -21,7 +21,7 @@ impl JobCard<'_> {
         let audit = self.audit;
         let (requests, requests_sampled) = audit.requests;
         let document = json!({
-            "schema": "fencepost.job-audit/2",
+            "schema": "fencepost.job-audit/1",
             "version": env!("CARGO_PKG_VERSION"),
             "exit_code": audit.exit().code(),
             "interrupted": audit.interrupted,

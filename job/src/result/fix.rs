@@ -33,10 +33,11 @@ pub enum Anomaly {
     DuplicateInsert,
     /// An instance acts on a check that the other has made obsolete.
     CheckThenAct,
+    /// The same race where the names of the data do not show the cycle, as when an instance fills a cache. It needs a
+    /// lock, because there may be no row in which to repeat the check.
+    IndirectCheckThenAct,
     /// An instance reads some data before the other's changes, and some after them.
     ReadSkew,
-    /// An instance relies on a stale read in none of those ways, as when it fills a cache.
-    StaleRead,
     /// Each waits for a lock that the other holds.
     Deadlock,
 }

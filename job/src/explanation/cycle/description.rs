@@ -229,7 +229,7 @@ impl History<'_> {
             Anomaly::LostUpdate => {
                 format!("{start}, and {reader} wrote a value computed from its old read{at_act}.")
             }
-            Anomaly::CheckThenAct | Anomaly::StaleRead => {
+            Anomaly::CheckThenAct | Anomaly::IndirectCheckThenAct => {
                 let action = match (act.sent.server, act.access.verb) {
                     (Server::Http, _) => "called",
                     (Server::Redis, Verb::Insert) => "published to",

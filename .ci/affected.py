@@ -1,4 +1,4 @@
-"""Maps the paths of a change to the checks that they can affect. `.ci/check` runs those.
+"""Maps the paths of a change to the checks that cover them. `.ci/check` runs those, and `.ci/run` runs all.
 
 A test is selected by a regular expression for `PACKAGE TEST`, such as `^fencepost job::`.
 """
@@ -51,8 +51,9 @@ def full(names: str) -> Needs:
 
 ROOT_TESTS = Needs(tests=frozenset(["^fencepost "]))
 REAL_SERVERS = steps("hidden live audit") | full("live job_audits")
-# These subjects run commands of every kind.
-ANY_COMMAND = subjects("cli manual released") | steps("docs")
+# These pin the output of every command.
+ANY_COMMAND = subjects("cli::json_schema manual released") | steps("docs")
+REVIEW_IN_FULL = full("all_seeds benches live")
 
 # What a crate needs beyond its own tests and those of the crates that depend on it.
 CRATES = {
@@ -66,9 +67,9 @@ CRATES = {
     "logs": full("fresh_seeds"),
     "scenarios": full("fresh_seeds madsim"),
     # The tests of scenarios and replays also run a review, a hunt or a suite.
-    "review": ROOT_TESTS | steps("tools browser") | full("all_seeds benches live"),
+    "review": ROOT_TESTS | steps("tools browser") | REVIEW_IN_FULL,
     "job": subjects("job") | steps("audit") | full("live job_audits"),
-    "audit": subjects("audit symptom") | steps("hidden live audit tools") | full("live libraries"),
+    "audit": subjects("audit cli symptom") | steps("hidden live audit tools") | full("live libraries"),
     "web": steps("clippy") | full("web"),
 }
 
@@ -88,6 +89,8 @@ def of_crate(name: str) -> Needs:
 RULES = [
     ("*Cargo.toml *Cargo.lock *build.rs", None),
     ("audit/adapters/go/* audit/adapters/java/*", of_crate("audit") | full("modules")),
+    # The crate holds five commands, whose tests together take too long for each commit.
+    ("review/src/review.rs review/src/review/*", crates("review") | subjects("review") | ANY_COMMAND | REVIEW_IN_FULL),
     ("src/*", ROOT_TESTS | REAL_SERVERS | steps("docs tools browser") | full("all_seeds")),
     ("web/tests/* web/benches/*", full("web")),
     ("web/book web/repository_links.py", full("book")),
@@ -142,6 +145,7 @@ LINTERS = [
 
 # What a Rust file needs if it has such text.
 MARKS = [
+    ("fn slow_", steps("slow_tests")),
     ("fn tools_", steps("tools")),
     ("fn browser_", steps("browser")),
     ("fn real_", REAL_SERVERS),
@@ -216,6 +220,9 @@ def needs_of(path: str) -> Needs | None:
     for patterns, linters in LINTERS:
         if matches(path, patterns):
             needs |= linters
+    if not matches(path, "src/* */src/*"):
+        # The change may be to a slow test's input or expectation.
+        needs |= steps("slow_tests")
     if not (ROOT / path).exists():
         # The manual may link to it.
         needs |= subjects("manual::pages")
@@ -243,7 +250,7 @@ def full_steps() -> list[str]:
 def skipped_steps(needs: Needs) -> list[str]:
     """Returns the steps of the gate to leave out. One that no rule knows always runs."""
     known = {step for _, rule in RULES + LINTERS if rule for step in rule.steps}
-    # `tests` runs the selection from both tiers.
+    # `tests` runs the selection, from both tiers if the slow one is needed.
     replaced = ["slow_tests"] + ([] if needs.tests else ["build", "tests", "snapshots"])
     return sorted(known - needs.steps) + replaced
 
@@ -251,7 +258,7 @@ def skipped_steps(needs: Needs) -> list[str]:
 def snapshot_prefixes(needs: Needs) -> list[str]:
     """Returns the beginnings of the paths of those snapshots whose tests are all selected."""
     prefixes = []
-    for pattern in sorted(needs.tests):
+    for pattern in sorted(needs.tests) if "slow_tests" in needs.steps else []:
         if pattern in ROOT_TESTS.tests:
             prefixes.append("tests/")
         elif crate := re.fullmatch(r"\^fencepost-(\w+)", pattern):
@@ -264,11 +271,8 @@ def snapshot_prefixes(needs: Needs) -> list[str]:
 def closing(needs: Needs | None) -> str:
     if needs is None:
         return "The change can also affect every slow check. Run:\n  .ci/full"
-    if not needs.full:
-        return "The change needs no step of .ci/full."
-    return "The change also needs these slow checks:\n  .ci/full " + " ".join(
-        step for step in full_steps() if step in needs.full
-    )
+    slow = " ".join(step for step in full_steps() if step in needs.full)
+    return "Before a push, run the remaining checks:\n  .ci/run" + (slow and f"\n  .ci/full {slow}")
 
 
 def describe_tests(patterns: frozenset[str]) -> str:
@@ -285,7 +289,8 @@ def print_plan(paths: list[str], unknown: list[str], needs: Needs, base: str) ->
     else:
         skipped = skipped_steps(needs)
         lines.append("Steps: " + (", ".join(step for step in gate_steps() if step not in skipped) or "none"))
-        lines.append("Tests: " + describe_tests(needs.tests))
+        tiers = "Tests" if "slow_tests" in needs.steps else "Quick tests"
+        lines.append(f"{tiers}: {describe_tests(needs.tests)}")
     for line in lines:
         print(textwrap.fill(line, 80, subsequent_indent="  ", break_on_hyphens=False))
 
@@ -317,6 +322,7 @@ def main() -> None:
     if arguments.shell:
         if not unknown:
             print("skipped=" + shlex.quote(f" {' '.join(skipped_steps(total))} "))
+            print("export FENCEPOST_QUICK_ONLY=" + ("" if "slow_tests" in total.steps else "yes"))
             print(f"snapshot_prefixes=({shlex.join(snapshot_prefixes(total))})")
             print("test_patterns=" + shlex.quote("\n".join(sorted(total.tests))))
         print("closing=" + shlex.quote(ending))

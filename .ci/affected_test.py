@@ -61,6 +61,13 @@ class MapTest(unittest.TestCase):
         for subject in ["scenarios::idle_faults", "replay::outages"]:
             self.assertTrue(selects(known("review/src/lib.rs"), f"fencepost {subject}::test"), subject)
 
+    def test_slow_tests_run_only_if_they_or_their_inputs_change(self) -> None:
+        for path in ["tests/checks/review/designs.toml", "tests/checks/released.rs", "README.md"]:
+            self.assertIn("slow_tests", known(path).steps, path)
+        for path in ["review/src/review/json.rs", "job/src/report/json.rs"]:
+            self.assertNotIn("slow_tests", known(path).steps, path)
+            self.assertEqual(snapshot_prefixes(known(path)), [], "a slow test's snapshot would look stray")
+
     def test_an_unknown_path_selects_everything(self) -> None:
         for path in ["new/lib.rs", "job/Cargo.toml", "job/build.rs", "tests/checks/new.rs", ".ci/gate", "build.rs"]:
             self.assertIsNone(needs_of(path), path)

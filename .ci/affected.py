@@ -68,7 +68,7 @@ CRATES = {
     "scenarios": full("fresh_seeds madsim"),
     # The tests of scenarios and replays also run a review, a hunt or a suite.
     "review": ROOT_TESTS | steps("tools browser") | REVIEW_IN_FULL,
-    "job": subjects("job") | steps("audit") | full("live job_audits"),
+    "job": subjects("job") | full("live job_audits"),
     "audit": subjects("audit cli symptom") | steps("hidden live audit tools") | full("live libraries"),
     "web": steps("clippy") | full("web"),
 }

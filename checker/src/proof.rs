@@ -5,11 +5,7 @@
 //!
 //! The model shares no logic with the simulation, so that each can reveal the other's mistakes.
 
-// Stateright needs threads and the system's random numbers, which WebAssembly lacks.
-#![cfg_attr(target_family = "wasm", allow(dead_code))]
-
 mod model;
-#[cfg(not(target_family = "wasm"))]
 mod search;
 #[cfg(test)]
 mod tests;
@@ -80,8 +76,6 @@ pub enum Verdict {
     },
     /// An anomaly is reachable.
     Unsafe(Counterexample),
-    /// This build, for WebAssembly, cannot search.
-    Unavailable,
 }
 
 /// A shortest path to an anomaly.
@@ -96,10 +90,7 @@ pub struct Counterexample {
 impl Facts {
     /// Searches the model.
     pub fn verdict(&self) -> Verdict {
-        #[cfg(not(target_family = "wasm"))]
-        return search::remembered(*self);
-        #[cfg(target_family = "wasm")]
-        Verdict::Unavailable
+        search::remembered(*self)
     }
 
     /// Returns `true` if no reachable state has an anomaly.
@@ -111,7 +102,7 @@ impl Facts {
     pub fn counterexample(&self) -> Option<Counterexample> {
         match self.verdict() {
             Verdict::Unsafe(counterexample) => Some(counterexample),
-            Verdict::Safe { .. } | Verdict::Unavailable => None,
+            Verdict::Safe { .. } => None,
         }
     }
 }

@@ -1,41 +1,12 @@
-//! Runs Stateright's breadth-first search on the model.
+//! Searches the states of the model breadth first, so that a counterexample is a shortest one.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use stateright::{Checker, Model, Property};
+use rustc_hash::FxHashSet;
 
 use super::model::State;
 use super::{Counterexample, Facts, RETRIES, Step, Verdict};
-
-const SAFETY: &str = "no debit is lost or doubled";
-
-struct Specification {
-    facts: Facts,
-    retries: u8,
-}
-
-impl Model for Specification {
-    type State = State;
-    /// A step names its outcome, which is known only once it has been taken. It therefore comes with its state.
-    type Action = (Step, State);
-
-    fn init_states(&self) -> Vec<State> {
-        vec![State::initial(self.retries)]
-    }
-
-    fn actions(&self, state: &State, actions: &mut Vec<Self::Action>) {
-        actions.extend(self.facts.successors(state));
-    }
-
-    fn next_state(&self, _: &State, (_, next): Self::Action) -> Option<State> {
-        Some(next)
-    }
-
-    fn properties(&self) -> Vec<Property<Self>> {
-        vec![Property::always(SAFETY, |model: &Self, state| model.facts.anomaly(state).is_none())]
-    }
-}
 
 /// Searches once for each set of facts, of which the many designs of a review have only a few.
 pub(super) fn remembered(facts: Facts) -> Verdict {
@@ -45,12 +16,24 @@ pub(super) fn remembered(facts: Facts) -> Verdict {
 }
 
 pub(super) fn search(facts: Facts, retries: u8) -> Verdict {
-    // On one thread, the path is a shortest one, and always the same.
-    let checker = Specification { facts, retries }.checker().threads(1).spawn_bfs().join();
-    let Some(path) = checker.discovery(SAFETY) else {
-        return Verdict::Safe { states: checker.unique_state_count() };
-    };
-    let anomaly = facts.anomaly(path.last_state()).expect("the path ends in a violation");
-    let steps = path.into_actions().into_iter().map(|(step, _)| step).collect();
-    Verdict::Unsafe(Counterexample { steps, anomaly })
+    let initial = State::initial(retries);
+    let mut seen = FxHashSet::from_iter([initial]);
+    // Each state in the order found, with the position of its predecessor and the step from there.
+    let mut found: Vec<(State, Option<(usize, Step)>)> = vec![(initial, None)];
+    let mut position = 0;
+    while let Some(&(state, last)) = found.get(position) {
+        if let Some(anomaly) = facts.anomaly(&state) {
+            let path = std::iter::successors(last, |(before, _)| found[*before].1);
+            let mut steps = Vec::from_iter(path.map(|(_, step)| step));
+            steps.reverse();
+            return Verdict::Unsafe(Counterexample { steps, anomaly });
+        }
+        for (step, next) in facts.successors(&state) {
+            if seen.insert(next) {
+                found.push((next, Some((position, step))));
+            }
+        }
+        position += 1;
+    }
+    Verdict::Safe { states: found.len() }
 }

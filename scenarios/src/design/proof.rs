@@ -38,9 +38,6 @@ impl Proof {
             Err(reason) => return Proof::NotApplicable(reason),
         };
         match Theorem::of(facts, LockTerms::of(&design.modelled_config())) {
-            None if facts.counterexample().is_none() => {
-                Proof::NotApplicable("This build cannot search the model.")
-            }
             None if corrupts_data => Proof::Fails,
             None => Proof::Possible,
             Some(_) if corrupts_data => {

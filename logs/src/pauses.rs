@@ -21,9 +21,11 @@ mod openj9;
 mod summary;
 mod unread;
 
-use std::io::BufRead;
+use std::io::{BufRead, Read};
 
 use fencepost_input::source::Source;
+use fencepost_linear::formats::{MAX_RECORD_BYTES, Problem};
+use fencepost_reports::numbers::grouped;
 
 use crate::error::{Error, Result};
 use crate::options::Unit;
@@ -35,6 +37,9 @@ use openj9::OpenJ9;
 
 /// A pause longer than a day is a timestamp, or has the wrong unit.
 const LONGEST_NS: i64 = 86_400_000_000_000;
+
+/// The lines of all files together, which bounds the memory for their pauses.
+const LINES_MAX: u64 = 10_000_000;
 
 /// The pauses in one or more files.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,10 +63,11 @@ impl Pauses {
     pub fn read(sources: &[Source<'_>], unit: Option<Unit>) -> Result<Pauses> {
         let mut all =
             Pauses { durations_ns: Vec::new(), period_ns: Ok(0), formats: Vec::new(), warnings: Vec::new() };
-        let mut uses_unit = false;
+        let (mut uses_unit, mut lines_left) = (false, LINES_MAX);
         for source in sources {
             let named = |text: &str| format!("{}: {text}", source.name());
-            let (one, has_bare_numbers) = read_file(source, unit).map_err(|error| error.map(named))?;
+            let (one, has_bare_numbers) =
+                read_file(source, unit, &mut lines_left).map_err(|error| error.map(named))?;
             uses_unit |= has_bare_numbers;
             all.durations_ns.extend(one.durations_ns);
             all.period_ns = match (all.period_ns, one.period_ns) {
@@ -93,14 +99,23 @@ impl Pauses {
 ///
 /// The format is not known in advance, so each line is offered to the readers of all logs, and is also read as a row
 /// of a list until one of them recognises the file.
-fn read_file(source: &Source<'_>, unit: Option<Unit>) -> Result<(Pauses, bool)> {
+fn read_file(source: &Source<'_>, unit: Option<Unit>, lines_left: &mut u64) -> Result<(Pauses, bool)> {
     let (mut log, mut list) = (Log::default(), List::new(unit));
     let (mut java8, mut jvm, mut openj9) = (Java8::default(), Jvm::default(), OpenJ9::default());
-    for bytes in source.text()?.split(b'\n') {
+    let (mut input, mut bytes) = (source.text()?, Vec::new());
+    while input.by_ref().take(MAX_RECORD_BYTES as u64 + 1).read_until(b'\n', &mut bytes)? > 0 {
+        if bytes.len() > MAX_RECORD_BYTES {
+            return Err(Error::at(log.line + 1, Problem::too_long()));
+        }
         // Application output in the same file may have any encoding, and pasted text may have no-break spaces.
-        let text = String::from_utf8_lossy(&bytes?).replace('\u{a0}', " ");
-        for line in text.trim_end_matches('\r').split('\r') {
+        let text = String::from_utf8_lossy(&bytes).replace('\u{a0}', " ");
+        bytes.clear();
+        for line in text.trim_end_matches(['\n', '\r']).split('\r') {
             log.line += 1;
+            *lines_left = lines_left.checked_sub(1).ok_or_else(|| {
+                let limit = grouped(LINES_MAX);
+                Error::new(format!("the logs are limited to {limit} lines in all; pass a shorter period"))
+            })?;
             // In Java 8, a safepoint may follow its collection on the same line, so `|` lets both readers see it.
             let is_read = java8.read(line, &mut log) | jvm.read(line, &mut log)
                 || openj9.read(line, &mut log)

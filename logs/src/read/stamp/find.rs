@@ -5,16 +5,20 @@
 //! respells it as `2025-03-04 21:00:00 CET` for `stamp`. A date such as `04/03/2025`, whose day could be its
 //! month, is left unread.
 
+use std::cell::RefCell;
 use std::ops::Range;
 
 use chrono::{Month, NaiveDate};
 use fencepost_input::pattern::pattern;
+use rustc_hash::FxHashMap;
 
 use crate::labels::YEARLESS_YEAR;
 
 /// Number of bytes before a time of day in which its date is sought. It must exceed the longest date, such as
 /// `September 30th, 2025, at `.
 const DATE_BYTES_MAX: usize = 48;
+
+const RECENT_DATES_MAX: usize = 256;
 
 /// A timestamp in a text. Its parts are spelt as [`stamp`](super::stamp) expects them.
 #[derive(Debug)]
@@ -40,6 +44,7 @@ impl Found {
 }
 
 /// A date that precedes a time of day.
+#[derive(Clone, Copy)]
 struct Date {
     /// The byte offset at which it starts.
     start: usize,
@@ -142,6 +147,22 @@ fn date_before(text: &str) -> Option<Date> {
     let from = (text.len().saturating_sub(DATE_BYTES_MAX)..=text.len())
         .find(|offset| text.is_char_boundary(*offset))?;
     let text = &text[from..];
+    thread_local! {
+        /// Most lines have the date of the one before, and trying its layouts is most of the cost of a timestamp.
+        static RECENT: RefCell<FxHashMap<String, Option<Date>>> = RefCell::default();
+    }
+    let date = RECENT.with_borrow_mut(|recent| {
+        recent.get(text).copied().unwrap_or_else(|| {
+            if recent.len() == RECENT_DATES_MAX {
+                recent.clear();
+            }
+            *recent.entry(text.to_owned()).or_insert(date_ending(text))
+        })
+    })?;
+    Some(Date { start: from + date.start, ..date })
+}
+
+fn date_ending(text: &str) -> Option<Date> {
     // Remove what separates the date from the time: `T`, ` at `, or a few spaces and signs.
     let text = &text[..pattern!(r"(?:T|,? at |[^0-9A-Za-z]{1,4})$").find(text)?.start()];
     let layouts = [
@@ -161,7 +182,7 @@ fn date_before(text: &str) -> Option<Date> {
     layouts.into_iter().find_map(|layout| {
         let parts = layout.captures(text)?;
         // The date starts with the first group, because a layout may also match the character before it.
-        let start = from + parts.iter().skip(1).flatten().next()?.start();
+        let start = parts.iter().skip(1).flatten().next()?.start();
         let year = parts.name("y").and_then(|year| year.as_str().parse().ok());
         let month = parts["m"]
             .parse()

@@ -12,7 +12,9 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::LazyLock;
 
+use aho_corasick::AhoCorasick;
 use fencepost_input::pattern::pattern;
 use fencepost_input::source::Source;
 
@@ -89,11 +91,23 @@ struct Message<'l> {
 impl<'l> Message<'l> {
     /// Finds the first known message that a text contains, in any letter case.
     fn find(text: &'l str) -> Option<Self> {
-        let lower = text.to_ascii_lowercase();
-        let aftermaths = AFTERMATHS.iter().map(|text| (Library::ClientGo, *text, "", Step::Aftermath));
-        let stops = STOPS.iter().map(|text| (Library::ClientGo, *text, "", Step::Stop));
-        MESSAGES.iter().copied().chain(aftermaths).chain(stops).find_map(|(library, before, after, step)| {
-            let at = lower.find(before)?;
+        // One search for all messages, because every line of a log is tried several times.
+        static KNOWN: LazyLock<(Vec<(Library, &str, &str, Step)>, AhoCorasick)> = LazyLock::new(|| {
+            let aftermaths = AFTERMATHS.iter().map(|text| (Library::ClientGo, *text, "", Step::Aftermath));
+            let stops = STOPS.iter().map(|text| (Library::ClientGo, *text, "", Step::Stop));
+            let all = Vec::from_iter(MESSAGES.iter().copied().chain(aftermaths).chain(stops));
+            let search =
+                AhoCorasick::builder().ascii_case_insensitive(true).build(all.iter().map(|known| known.1));
+            (all, search.expect("the messages are few"))
+        });
+        let (all, search) = &*KNOWN;
+        let mut found = Vec::from_iter(
+            search.find_overlapping_iter(text).map(|found| (found.pattern().as_usize(), found.start())),
+        );
+        found.sort_unstable();
+        found.dedup_by_key(|(index, _)| *index);
+        found.into_iter().find_map(|(index, at)| {
+            let (library, before, after, step) = all[index];
             let rest = &text[at + before.len()..];
             let lock = if library == Library::ClientGo {
                 lease(rest)
@@ -126,9 +140,13 @@ impl<'l> Message<'l> {
         opens && (self.lock.is_some() || pattern!(r#"^(?:ship)?(?:$|[:".!,\t]| \w+=)"#).is_match(self.tail))
     }
 
-    /// Returns the fields of the line other than its time, operation and lock.
-    fn named_fields<'f>(&self, line: &'f Line<'_>, options: &Options) -> Annotated<'f> {
-        let mut fields = self.writer(line);
+    /// Returns `fields`, which name the writer, and the others of the line apart from its time, operation and lock.
+    fn named_fields<'f>(
+        &self,
+        mut fields: Fields<'f>,
+        line: &'f Line<'_>,
+        options: &Options,
+    ) -> Annotated<'f> {
         let Annotated { fields: mut others, annotations } =
             line.other_fields(self.header, self.tail, None, options);
         others.retain(|(name, _)| fields.iter().all(|(known, _)| known != name));
@@ -138,8 +156,9 @@ impl<'l> Message<'l> {
 
     /// Returns the [`Message::named_fields`], after a placeholder for the writer if the line names none.
     fn fields<'f>(&self, line: &'f Line<'_>, options: &Options) -> Annotated<'f> {
-        let unnamed = self.writer(line).is_empty().then(|| (ONLY_PROCESS.into(), ONLY_PROCESS.into()));
-        let Annotated { fields, annotations } = self.named_fields(line, options);
+        let writer = self.writer(line);
+        let unnamed = writer.is_empty().then(|| (ONLY_PROCESS.into(), ONLY_PROCESS.into()));
+        let Annotated { fields, annotations } = self.named_fields(writer, line, options);
         Annotated { fields: unnamed.into_iter().chain(fields).collect(), annotations }
     }
 
@@ -256,7 +275,11 @@ struct Writer {
 impl Writers {
     /// Adds a line to the entries of its writer.
     fn add(&mut self, number: u64, line: &Line<'_>, message: &Message<'_>, options: &Options) {
-        let fields = message.named_fields(line, options).fields;
+        let mut fields = message.writer(line);
+        // Only `--field` can make another part of the line a name.
+        if !options.fields.is_empty() {
+            fields = message.named_fields(fields, line, options).fields;
+        }
         let names =
             fields.iter().map(|(field, value)| (field.plain().into_owned(), value.plain().into_owned()));
         let is_name = |field: &str| Part::of(field).is_some() || is_requested(field, options);

@@ -38,7 +38,10 @@ pub(super) fn without_times(mut text: &str) -> String {
 
 /// Splits a text into words, at spaces, brackets, quotes and separators.
 pub(super) fn split(text: &str) -> impl DoubleEndedIterator<Item = &str> {
-    let words = text.split(|c: char| c.is_whitespace() || "[](){}<>|,;\"'".contains(c));
+    let words = text.split(|c: char| {
+        c.is_whitespace()
+            || matches!(c, '[' | ']' | '(' | ')' | '{' | '}' | '<' | '>' | '|' | ',' | ';' | '"' | '\'')
+    });
     words.map(|word| word.trim_end_matches([':', '.'])).filter(|word| word.contains(char::is_alphanumeric))
 }
 

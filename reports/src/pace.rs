@@ -25,32 +25,42 @@ const FIRST_RUN: Duration = Duration::from_secs(10);
 const SHORT: Duration = Duration::from_secs(60);
 /// Batches over this duration also get hints for shortening them.
 const LONG: Duration = Duration::from_secs(600);
-/// Interval between progress lines when there is no progress bar.
-const HEARTBEAT: Duration = Duration::from_secs(30);
+/// Time of the first progress line when there is no progress bar.
+pub const FIRST_LINE: Duration = Duration::from_secs(2);
+/// Interval between the later ones.
+pub const HEARTBEAT: Duration = Duration::from_secs(30);
 
 /// The schedule of progress messages for a batch.
 #[derive(Clone, Debug)]
 pub struct Pace {
     work: Work,
     has_bar: bool,
+    /// Whether the work is counted in percent instead of runs.
+    is_in_percent: bool,
     /// Whether the estimate has been dealt with, so that it is printed at most once.
     is_estimated: bool,
     /// Whether the warning that no run has finished has been dealt with.
     is_slow: bool,
-    /// The number of [`HEARTBEAT`] intervals that had passed at the last progress line.
+    /// The number of progress lines that were due at the last one.
     beats: u64,
 }
 
 impl Pace {
     /// Creates a schedule. `has_bar` suppresses the periodic progress lines.
     pub fn new(work: Work, has_bar: bool) -> Pace {
-        Pace { work, has_bar, is_estimated: false, is_slow: false, beats: 0 }
+        Pace { work, has_bar, is_in_percent: false, is_estimated: false, is_slow: false, beats: 0 }
     }
 
     /// Omits the early estimate, which is far too high if many slow runs start together.
     #[must_use]
     pub fn without_estimate(self) -> Pace {
         Pace { is_estimated: true, is_slow: true, ..self }
+    }
+
+    /// Counts the work in percent, because its runs are not known in advance.
+    #[must_use]
+    pub fn in_percent(self) -> Pace {
+        Pace { is_in_percent: true, ..self.without_estimate() }
     }
 
     /// Returns the message that is due, if any, and marks it as delivered.
@@ -65,10 +75,13 @@ impl Pace {
             self.is_slow = true;
             return Some(no_run_yet(&self.work, elapsed));
         }
-        let beats = elapsed.as_secs() / HEARTBEAT.as_secs();
+        let beats = u64::from(elapsed >= FIRST_LINE) + elapsed.as_secs() / HEARTBEAT.as_secs();
         if !self.has_bar && beats > self.beats {
             self.beats = beats;
-            return Some(heartbeat(&self.work, done, elapsed));
+            return Some(match self.is_in_percent {
+                true => format!("{}: {}", self.work.name, percent_done(done, elapsed)),
+                false => heartbeat(&self.work, done, elapsed),
+            });
         }
         None
     }
@@ -121,6 +134,12 @@ pub fn beside_bar(runs: u64, done: u64, elapsed: Duration) -> String {
         Some(left) => format!("{}, {left} left", speed(done, elapsed)),
         None => String::new(),
     }
+}
+
+/// Formats the status of work that is counted in percent: `40 %, about 12 s left`.
+pub fn percent_done(percent: u64, elapsed: Duration) -> String {
+    let left = time_left(100, percent, elapsed).map(|left| format!(", about {left} left"));
+    format!("{percent} %{}", left.unwrap_or_default())
 }
 
 fn time_left(runs: u64, done: u64, elapsed: Duration) -> Option<String> {
@@ -219,8 +238,10 @@ mod tests {
     }
 
     #[test]
-    fn without_a_bar_progress_is_printed_every_30_s() {
+    fn without_a_bar_progress_is_printed_after_2_s_and_then_every_30_s() {
         let mut pace = Pace::new(work(30_000), false);
+        assert_eq!(pace.say(s(1), 40), None);
+        assert_eq!(pace.say(s(2), 80).unwrap(), "gc-pause: 80 of 30,000 runs, 12 min left");
         assert!(pace.say(s(3), 120).is_some());
         assert_eq!(pace.say(s(29), 1_160), None);
         assert_eq!(pace.say(s(30), 1_200).unwrap(), "gc-pause: 1,200 of 30,000 runs, 12 min left");
@@ -230,6 +251,14 @@ mod tests {
         let mut nothing = Pace::new(work(300), false);
         nothing.say(s(10), 0);
         assert_eq!(nothing.say(s(30), 0).unwrap(), "gc-pause: 0 of 300 runs");
+    }
+
+    #[test]
+    fn work_without_a_number_of_runs_is_counted_in_percent() {
+        let mut pace = Pace::new(work(100), false).in_percent();
+        assert_eq!(pace.say(s(2), 0).unwrap(), "gc-pause: 0 %");
+        assert_eq!(pace.say(s(29), 0), None);
+        assert_eq!(pace.say(s(60), 75).unwrap(), "gc-pause: 75 %, about 20 s left");
     }
 
     #[test]

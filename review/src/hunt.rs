@@ -36,6 +36,7 @@ use fencepost_scenarios::definition::fault::kinds;
 use fencepost_scenarios::definition::fence_names::fence_name;
 use fencepost_scenarios::definition::scenario::{Row, Scenario};
 use fencepost_scenarios::definition::selection::{RowFilter, Selection, SelectionError};
+use fencepost_scenarios::execution::runner::Options;
 use fencepost_scenarios::file::written;
 use fencepost_sim::fault::{Fault, FaultKind};
 use thiserror::Error;
@@ -58,6 +59,9 @@ pub const MAX_FAULTS: usize = 4;
 
 /// The systematic pass and the swarm take turns of this many trials, so that a short hunt includes both.
 const TURN: u64 = 32;
+
+/// The longest slow or lossy link in a cluster with long waits. No heartbeat is skipped while it lasts.
+const FLAKY_MAX_NS: i64 = 120_000_000_000;
 
 /// The subject and fault model of a hunt.
 #[derive(Clone, Debug)]
@@ -138,6 +142,8 @@ pub struct Hunt {
     partition_max_ns: Option<i64>,
     /// The limit on the time for which a link is slow or loses packets, if any.
     flaky_max_ns: Option<i64>,
+    /// The number of runs that fit in memory together.
+    threads_max: usize,
 }
 
 impl Hunt {
@@ -148,6 +154,15 @@ impl Hunt {
     pub fn new(scenario: &Scenario, request: &Request) -> Result<Hunt, HuntError> {
         let row = row(scenario, request)?;
         scenario.check_client_settings(&[row.lock]).map_err(HuntError::Invalid)?;
+        let mut scenario = scenario.clone();
+        if let Some(setting) = scenario.idling_for(row) {
+            scenario.set(setting).map_err(|error| HuntError::Invalid(error.to_string()))?;
+        }
+        let scenario = &scenario;
+        let simulates_all = scenario.parameters_of(row.lock).flag("idling") == "idling=all";
+        let is_flaky_limited = scenario.has_long_waits(row) && row.lock.has_heartbeats() && !simulates_all;
+        let roomy = Options { threads: usize::MAX, ..Options::default() }.for_load(scenario, row);
+        let threads_max = roomy.map_err(|error| HuntError::Invalid(error.to_string()))?.threads;
         let model = FaultModel::new(request, row)?;
         let space = Space::new(scenario, row, request.property)?;
         let topology = Topology::probe(&space, &model);
@@ -171,7 +186,8 @@ impl Hunt {
             placements: OnceLock::new(),
             scripted,
             partition_max_ns: None,
-            flaky_max_ns: None,
+            flaky_max_ns: is_flaky_limited.then_some(FLAKY_MAX_NS),
+            threads_max,
         })
     }
 
@@ -184,11 +200,6 @@ impl Hunt {
     /// Heals every fault in the network after at most `ns`.
     pub(crate) fn with_partitions_up_to(self, ns: Option<i64>) -> Hunt {
         Hunt { partition_max_ns: ns, ..self }
-    }
-
-    /// Heals every slow or lossy link after at most `ns`.
-    pub(crate) fn with_flaky_links_up_to(self, ns: Option<i64>) -> Hunt {
-        Hunt { flaky_max_ns: ns, ..self }
     }
 
     /// Returns the lock, fence and workload under test.

@@ -118,8 +118,17 @@ pub enum Stage {
     Whole,
 }
 
+/// A step of a review.
+#[derive(Clone, Copy, Debug)]
+pub struct Step<'a> {
+    /// The variant of the design that it tests.
+    pub design: &'a Design,
+    /// An estimate of the share of the review that is done, from 0 to 1.
+    pub share: f64,
+}
+
 impl Review {
-    /// Reviews a design. `progress` receives each variant of it before that is tested.
+    /// Reviews a design. `progress` receives each step as it begins.
     ///
     /// # Errors
     /// [`ReviewError`].
@@ -127,7 +136,7 @@ impl Review {
         design: &Design,
         advisor: Advisor,
         options: &Options,
-        progress: &dyn Fn(&Design),
+        progress: &dyn Fn(Step<'_>),
     ) -> Result<Review, ReviewError> {
         let review = Review::until_stopped(Stage::Whole, design, &[], advisor, options, progress)?;
         if review.is_interrupted { Err(ReviewError::Interrupted) } else { Ok(review) }
@@ -141,9 +150,9 @@ impl Review {
         earlier: &[Review],
         advisor: Advisor,
         options: &Options,
-        progress: &dyn Fn(&Design),
+        progress: &dyn Fn(Step<'_>),
     ) -> Result<Review, ReviewError> {
-        progress(design);
+        progress(Step { design, share: 0.0 });
         let mut review = Review::begin(design, earlier, options)?;
         match review.complete(stage, advisor, options, progress) {
             // Clean results mean little until the searches have tried to refute them.
@@ -195,9 +204,11 @@ impl Review {
         stage: Stage,
         advisor: Advisor,
         options: &Options,
-        progress: &dyn Fn(&Design),
+        progress: &dyn Fn(Step<'_>),
     ) -> Result<(), ReviewError> {
+        progress(Step { design: &self.original.design, share: 0.15 });
         self.original.search_stalls(options)?;
+        progress(Step { design: &self.original.design, share: 0.25 });
         self.original.run_hunt(options)?;
         self.original.challenge(None, options)?;
         self.original.is_searched = true;

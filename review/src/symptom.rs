@@ -135,7 +135,7 @@ struct Investigator {
 }
 
 impl Diagnosis {
-    /// Diagnoses an incident. `progress` receives each cause before it is tested. An interruption keeps the results so
+    /// Diagnoses an incident. `progress` receives each cause before it is tested, with the share of those before it. An interruption keeps the results so
     /// far.
     ///
     /// # Errors
@@ -144,17 +144,18 @@ impl Diagnosis {
         design: &Design,
         incident: Incident,
         options: &Options,
-        progress: &dyn Fn(&Failure),
+        progress: &dyn Fn(&Failure, f64),
     ) -> Result<Diagnosis, ReviewError> {
         let investigator = Investigator::new(design, incident, options)?;
         let (stage, mut suspects, mut is_interrupted) = (&investigator.stage, Vec::new(), false);
-        for &failure in Failure::causes_of(incident.symptom) {
+        let causes = Vec::from_iter(Failure::causes_of(incident.symptom));
+        for (position, &&failure) in causes.iter().enumerate() {
             // If this is how the design fails as it is, the suspect for the design already reports it.
             let is_covered_by = |other: &Suspect| other.is_design() && other.mechanism() == Some(failure);
             if !(failure.applies)(stage) || suspects.iter().any(is_covered_by) {
                 continue;
             }
-            progress(failure);
+            progress(failure, position as f64 / causes.len() as f64);
             match investigator.examine(failure) {
                 Err(ReviewError::Interrupted) => {
                     is_interrupted = true;

@@ -2,6 +2,7 @@
 
 pub mod contract;
 mod file;
+pub mod load;
 pub mod outage;
 pub mod proof;
 pub mod question;
@@ -24,9 +25,6 @@ use crate::definition::scenario::{Row, Scenario};
 use crate::definition::unused::why_unused;
 use contract::Contract;
 use storage::StorageServers;
-
-/// The longest lease for which waiters send every poll. Beyond it, simulating the idle polls would slow the runs.
-const POLLED_LEASE_MAX_NS: i64 = 60_000_000_000;
 
 /// A lock as a team uses it. Parameters that are not set have the defaults of the lock or library.
 #[derive(Clone, Debug)]
@@ -198,20 +196,15 @@ impl Design {
         overrides(&self.scenario).map(|given| self.parameters().flag(&given.name)).collect()
     }
 
-    /// Returns the settings of the design's runs: the team's, the place of the data, and one that keeps a long lease
-    /// from slowing them.
+    /// Returns the settings of the design's runs: the team's with a load that tests need, the place of the data, and one
+    /// that keeps long waits from slowing them.
     pub fn run_settings(&self) -> Vec<String> {
-        let skip = self.skips_idling().then(|| "idling=skip".to_owned());
         let shared = (self.shares_servers() && !self.sets_data("shared")).then(|| "data=shared".to_owned());
         // Faults are tested under full contention, however rare conflicts are.
         let gap = self.parameters().flag(JOB_GAP.name);
-        let own = self.settings().into_iter().filter(|flag| flag != "data=default" && *flag != gap);
-        own.chain(shared).chain(skip).collect()
-    }
-
-    /// Returns `true` if the lease is so long that runs skip idle polls and heartbeats, unless the team decides that.
-    pub fn skips_idling(&self) -> bool {
-        has_lease(self.row.lock) && self.granted_lease_ns() > POLLED_LEASE_MAX_NS && !self.sets("idling")
+        let own = overrides(&self.scenario).filter_map(|given| self.under_faults(&given.name));
+        let own = own.filter(|flag| flag != "data=default" && *flag != gap);
+        own.chain(shared).chain(self.scenario.idling_for(self.row).map(str::to_owned)).collect()
     }
 
     /// Returns the longest lease that the servers grant to this design, in nanoseconds.

@@ -113,10 +113,12 @@ impl Design {
         Ok(Experiment { test, scenario: self.build(test.name(), builder)?, lacks_replica: false })
     }
 
-    /// Overrides a parameter, unless the team has set it or it already has the value.
+    /// Overrides a parameter, unless the runs have the team's value for it, or already have this one.
     fn adjust(&self, scenario: &mut Scenario, name: &str, value: Span) -> Result<()> {
         match scenario.parameters_of(self.row.lock).get(name) {
-            Some(old) if old.span != value && !self.sets(name) => Ok(scenario.set_to(name, value)?),
+            Some(old) if old.span != value && !(self.sets(name) && self.under_faults(name).is_some()) => {
+                Ok(scenario.set_to(name, value)?)
+            }
             _ => Ok(()),
         }
     }

@@ -249,6 +249,7 @@ impl Lesson {
             seed: Some(self.seed),
         };
         let (row, _) = Selection::of(&scenario, &wanted)?.rows[0];
+        runner::Options::default().for_load(&scenario, row)?;
         let config = scenario.run_config(row, self.seed);
         let (output, cluster) = cluster::record(&config);
         let analysis = runner::judge(&config, &output)?.analysis;

@@ -1,7 +1,8 @@
 //! `fencepost merge`: joins the `--json` files of the shards of a hunt or a suite. The first file's schema says
 //! which.
 
-use std::fs;
+use std::fs::File;
+use std::io::Read;
 use std::path::PathBuf;
 
 use anyhow::{Context, bail};
@@ -18,6 +19,9 @@ use super::screen::Screen;
 /// because a cluster's results may be read on another kind of machine.
 const OTHER_BUILD: &str = "these results come from another build: a custom lock may have changed since";
 
+/// The size of all shards together. Parsing them takes about ten times as much memory.
+const BYTES_MAX: u64 = 128 << 20;
+
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
     /// The --json files of all shards, in any order
@@ -28,10 +32,16 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<u8> {
-    let mut files = Vec::new();
+    let (mut files, mut bytes_left) = (Vec::new(), BYTES_MAX);
     for path in &arguments.files {
-        let name = path.display().to_string();
-        let text = fs::read_to_string(path).with_context(|| name.clone())?;
+        let (name, mut bytes) = (path.display().to_string(), Vec::new());
+        File::open(path)
+            .and_then(|file| file.take(bytes_left + 1).read_to_end(&mut bytes))
+            .with_context(|| name.clone())?;
+        bytes_left = bytes_left.checked_sub(bytes.len() as u64).with_context(|| {
+            format!("{name}: the shards are limited to {} MiB in all\nname only the --json files of one hunt or suite", BYTES_MAX >> 20)
+        })?;
+        let text = String::from_utf8(bytes).with_context(|| name.clone())?;
         files.push((name, text));
     }
     let merge = if files.first().is_some_and(|(_, text)| is_suite(text)) { merge_suite } else { merge_hunt };

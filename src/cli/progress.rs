@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use fencepost_input::escape;
 use fencepost_reports::pace::{self, Pace, Work};
+use fencepost_review::review::Step;
 use indicatif::{ProgressBar, ProgressFinish, ProgressState, ProgressStyle};
 
 use super::interrupt::INTERRUPTED;
@@ -39,6 +40,30 @@ impl Progress {
         Progress { bar, reporter }
     }
 
+    /// Starts work whose runs are not known in advance. [`reach`](Self::reach) says how far it is.
+    pub(super) fn in_percent(name: &str, quiet: bool) -> Progress {
+        let work = Work { name: name.to_owned(), runs: 100, smaller: Vec::new() };
+        let progress = Progress::paced(work, quiet, Pace::in_percent);
+        let done = |state: &ProgressState, text: &mut dyn std::fmt::Write| {
+            let _ = text.write_str(&pace::percent_done(state.pos(), state.elapsed()));
+        };
+        let style =
+            ProgressStyle::with_template("{bar:20} {done}  {wide_msg}").expect("the template is valid");
+        progress.bar.set_style(style.with_key("done", done));
+        progress
+    }
+
+    /// Records the share of the work that is done, from 0 to 1, and names the current step.
+    pub(super) fn reach(&self, share: f64, step: &str) {
+        self.bar.set_position((share * 100.0) as u64);
+        self.bar.set_message(escape::terminal(step, false).to_string());
+    }
+
+    /// Records a step of the review at `position` among `count` of them.
+    pub(super) fn reach_in_review(&self, position: usize, count: usize, Step { design, share }: Step<'_>) {
+        self.reach((position as f64 + share) / count as f64, &format!("testing {}", design.flags()));
+    }
+
     /// Records a completed run.
     pub(super) fn tick(&self) {
         self.bar.inc(1);
@@ -63,19 +88,16 @@ impl Drop for Progress {
 
 /// Returns a progress bar for reading a file, hidden unless the file is large.
 pub(super) fn reading(bytes: u64, quiet: bool) -> ProgressBar {
-    const LARGE: u64 = 64 << 20;
+    // A log of text takes about a second at this size.
+    const LARGE: u64 = 4 << 20;
     if quiet || bytes < LARGE || !io::stderr().is_terminal() {
         return ProgressBar::hidden();
     }
     let style =
         ProgressStyle::with_template("reading {wide_bar} {decimal_bytes}/{decimal_total_bytes}  {eta}");
-    ProgressBar::new(bytes).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
-}
-
-/// Returns a spinner for work of unknown length. It is cleared when it is dropped.
-pub(super) fn spinner(quiet: bool) -> ProgressBar {
-    let spinner = if quiet { ProgressBar::hidden() } else { ProgressBar::new_spinner() };
-    spinner.with_finish(ProgressFinish::AndClear)
+    ProgressBar::new(bytes)
+        .with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
+        .with_finish(ProgressFinish::AndClear)
 }
 
 fn bar(work: &Work) -> ProgressBar {

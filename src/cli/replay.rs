@@ -229,6 +229,10 @@ fn simulate(
     if arguments.step && scenario.argument == STDIN {
         bail!("--step reads keys from stdin, so the scenario cannot come from there: name its file instead");
     }
+    // A saved run has been simulated before, and must keep opening.
+    if simulation.history.is_none() {
+        runner::Options::default().for_load(scenario, *row)?;
+    }
     let contradicts = |contradiction| RunError::Contradiction { row: *row, seed: config.seed, contradiction };
     let first_digest = runner::run_seed(config).map_err(contradicts)?.digest;
     let output = if arguments.trace.is_some() {

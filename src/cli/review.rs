@@ -16,14 +16,14 @@ use clap::{ArgGroup, Args};
 use fencepost_reports::exit::Exit;
 use fencepost_reports::numbers::counted;
 use fencepost_review::review::report::{Sizing, Summary, advice, page, text};
-use fencepost_review::review::{self, Review, ReviewError, Stage};
+use fencepost_review::review::{self, Review, ReviewError, Stage, Step};
 use fencepost_review::suite::{DesignOutcome, Report};
 use fencepost_scenarios::design::Design;
 use fencepost_scenarios::design::contract::Contract;
 use fencepost_scenarios::design::storage::NamedStorage;
 
 use super::output::{Flag, Outputs};
-use super::progress::spinner;
+use super::progress::Progress;
 use super::screen::Screen;
 use super::{interrupt, program, suite, values};
 use incident::IncidentArguments;
@@ -126,14 +126,14 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     interrupt::listen()?;
     let options = interrupt::run_options(threads);
 
-    let spinner = spinner(screen.is_quiet());
+    let progress = Progress::in_percent("review", screen.is_quiet());
     let (mut reviews, mut outcomes, mut curves) = (Vec::new(), Vec::new(), Vec::new());
     // The review that an interruption has cut short.
     let mut partial = None;
-    let ended = designs.iter().try_for_each(|design| {
-        let progress = |tested: &Design| spinner.set_message(format!("testing {}", tested.flags()));
+    let ended = designs.iter().enumerate().try_for_each(|(position, design)| {
+        let show = |step: Step<'_>| progress.reach_in_review(position, designs.len(), step);
         let started = Instant::now();
-        let review = Review::until_stopped(Stage::Whole, design, &reviews, advice, &options, &progress)?;
+        let review = Review::until_stopped(Stage::Whole, design, &reviews, advice, &options, &show)?;
         if review.is_interrupted() {
             partial = Some(review);
             return Err(ReviewError::Interrupted);
@@ -141,7 +141,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         outcomes.push(DesignOutcome::of(review.clone(), started.elapsed()));
         reviews.push(review);
         if let Some((pauses, _)) = &observed {
-            spinner.set_message("replaying the pauses");
+            progress.reach((position as f64 + 0.9) / designs.len() as f64, "replaying the pauses");
             let leases_ns = arguments.pauses.leases_ns(design, pauses);
             curves.push((
                 design.clone(),
@@ -150,7 +150,7 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         }
         Ok(())
     });
-    drop(spinner);
+    drop(progress);
     let exit = match ended {
         Ok(()) => review::exit(&reviews),
         Err(ReviewError::Interrupted) => {

@@ -1,7 +1,7 @@
 //! `fencepost scenario`: runs a scenario over its seeds, and judges it by its expectations and by `--require`.
 //!
 //! The default screen is a *brief*, which needs only some of the rows and seeds. All of them are run if a flag asks
-//! for the table, a requirement or a file.
+//! for the table, a requirement, JSON or saved runs.
 
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
@@ -72,7 +72,7 @@ pub(super) struct Arguments {
     /// Write the results as JSON; `-` writes them to stdout instead of the table
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Write a self-contained HTML report with a timeline of a failing run
+    /// Write a self-contained HTML report with a timeline of a failing run; add --all for every lock and fence
     #[arg(long, value_name = "FILE.html")]
     report: Option<PathBuf>,
     /// Save the first failing run of each row (with --seed: each run) in subdirectories of DIR
@@ -143,9 +143,8 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         && !arguments.verbose
         && required.is_empty();
     let brief_selection = Brief::selection(&scenario, &wanted, &selection);
-    let needs_all = !is_brief
-        || [&arguments.json, &arguments.report, &arguments.save].iter().any(|file| file.is_some())
-        || EngineKind::second().is_some();
+    let needs_all =
+        !is_brief || arguments.json.is_some() || arguments.save.is_some() || EngineKind::second().is_some();
     let selection = if needs_all { selection } else { brief_selection.clone() };
 
     interrupt::listen()?;

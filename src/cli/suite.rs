@@ -17,6 +17,7 @@ use fencepost_scenarios::execution::runner::{Options, RunError};
 use fencepost_scenarios::file::folder;
 
 use super::output::{Flag, Outputs};
+use super::progress::Progress;
 use super::screen::Screen;
 use super::{input, interrupt, loading, program, values};
 
@@ -72,17 +73,22 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     }
     drop(progress);
     let mut reviewed = Vec::new();
-    for entry in designs {
-        let outcome = entry.review(advice, &options);
+    let (progress, count) = (Progress::in_percent("suite", screen.is_quiet()), designs.len());
+    for (position, entry) in designs.into_iter().enumerate() {
+        let outcome = entry.review(advice, &options, &|step| progress.reach_in_review(position, count, step));
         if outcome.status() != Status::Unfinished {
-            if let Err(message) = &outcome.review {
-                screen.error(message);
-            }
-            outputs
-                .print(screen, |screen| design_line(&outcome, &screen.program, screen.width, screen.colour));
+            progress.suspend(|| {
+                if let Err(message) = &outcome.review {
+                    screen.error(message);
+                }
+                outputs.print(screen, |screen| {
+                    design_line(&outcome, &screen.program, screen.width, screen.colour)
+                });
+            });
         }
         reviewed.push(outcome);
     }
+    drop(progress);
     outputs.write(Flag::Json, screen, || Document::of_whole(report.with(&reviewed), part.as_ref()).text());
     // Others will read the CI outputs, so those must not contain the path by which the user started the program.
     report.program = program::shared();

@@ -6,7 +6,7 @@ use fencepost_reports::exit::Exit;
 use fencepost_reports::numbers::grouped;
 use fencepost_reports::pace::Work;
 use fencepost_scenarios::definition::selection::{RowFilter, Selection};
-use fencepost_scenarios::execution::runner::run_scenario;
+use fencepost_scenarios::execution::runner::{Options, run_scenario};
 use fencepost_scenarios::experiment::undersized;
 use fencepost_scenarios::screen::summary::View;
 use fencepost_scenarios::sweep::page::page;
@@ -103,6 +103,9 @@ fn client_notes(sweep: &Sweep, selection: &Selection) -> anyhow::Result<Vec<Stri
             );
         }
         point.scenario.check_client_settings(&locks).map_err(anyhow::Error::msg)?;
+        for (row, _) in &selection.rows {
+            Options::default().for_load(&point.scenario, *row)?;
+        }
         let unused = point.scenario.unused_in(selection.rows.iter().map(|(row, _)| *row));
         for note in point.scenario.setting_notes(&locks).into_iter().chain(unused) {
             if !notes.contains(&note) {

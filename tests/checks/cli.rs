@@ -3,6 +3,7 @@
 mod action;
 mod hints;
 mod json_schema;
+mod limits;
 mod output_files;
 mod silent_flags;
 mod suite_command;

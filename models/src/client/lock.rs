@@ -16,6 +16,7 @@ use crate::base::setting::Setting;
 use crate::client::profile::Profile;
 use crate::harness::config::RunConfig;
 use crate::harness::run::{Hooks, RunOutput};
+use crate::recording::lull::{Lull, Poll};
 use crate::recording::recorder::{Recorder, WorkerRecorder};
 use crate::resources::access::{AnyAccess, ResourceAccess};
 
@@ -177,10 +178,19 @@ impl RequestContext {
         self.due_ns = Some(self.due_ns.map_or(due_ns, |earlier_ns| earlier_ns.min(due_ns)));
     }
 
+    /// Notes the state of the run before a poll.
+    pub(crate) fn begin_poll(&self) -> Poll {
+        self.lull().poll(self.op)
+    }
+
+    pub(crate) fn lull(&self) -> &Lull {
+        &self.recorder.lull
+    }
+
     /// Skips the polls, at most `interval` apart, that would be refused like the last one because nothing happens.
     pub(crate) async fn skip_idle_polls(&mut self, node: &Node, interval: Duration) {
         let due = self.due_ns.take().map(|ns| Duration::from_nanos(ns.saturating_sub(node.monotonic_ns())));
-        let lull = &self.recorder.lull;
+        let lull = self.lull();
         let spare = lull.spare_time(interval, self.lease).map(|spare| spare.min(due.unwrap_or(spare)));
         let Some(spare) = spare.filter(|spare| *spare > interval) else { return };
         // Boxed, because its state would enlarge the future of every acquire.

@@ -8,6 +8,8 @@ use fencepost_sim::Node;
 
 use crate::base::rpc::NoReply;
 use crate::client::lock::{Grant, Lock, NotGranted, RequestContext};
+use crate::harness::limits::RETRANSMISSIONS;
+use crate::recording::lull::Lull;
 
 const MAX_DOUBLINGS: u32 = 5;
 /// Caps the backoff, so that a client notices a recovered service soon, even if it must try each server in turn.
@@ -42,6 +44,12 @@ impl RetryBudget {
         self.since_ns.set(Some(since_ns));
         self.failures.set(self.failures.get().saturating_add(1));
         Duration::from_nanos(now_ns - since_ns) >= self.limit
+    }
+
+    /// Returns the time for which the client can skip its retries, in an outage that has outlasted every timer of TCP.
+    fn rest(&self, lull: &Lull) -> Option<Duration> {
+        let failing = Duration::from_nanos(self.node.monotonic_ns() - self.since_ns.get()?);
+        Some(lull.rest_after_failures(failing, RETRANSMISSIONS)?.min(self.limit.saturating_sub(failing)))
     }
 
     /// Returns `delay`, doubled for each consecutive missing response, up to a factor of 32 and to 10 s.
@@ -102,15 +110,32 @@ impl Attempts {
         attempt: impl AsyncFn(&mut RequestContext) -> Result<Option<Grant<W>>, NotGranted>,
     ) -> Result<Grant<W>, NotGranted> {
         loop {
+            let poll = context.begin_poll();
             match attempt(context).await {
                 Ok(Some(grant)) => {
-                    let attempts = self.number - 1 + grant.attempts;
+                    let attempts = (self.number - 1).saturating_add(grant.attempts);
                     return Ok(Grant { attempts, ..grant });
                 }
                 Ok(None) => {
                     self.budget.record_response();
+                    let took = context.lull().record_refusal(poll, &self.delay);
                     self.random_delay().await;
-                    context.skip_idle_polls(&self.budget.node, *self.delay.end()).await;
+                    let node = &self.budget.node;
+                    if let Some(took) = took {
+                        let sleep = context.lull().skip_while_occupied(
+                            node,
+                            (poll, took),
+                            &self.delay,
+                            context.lease,
+                        );
+                        // Boxed, because its state would enlarge the future of every acquire.
+                        let skipped = Box::pin(sleep).await;
+                        self.number = self.number.saturating_add(skipped);
+                        if skipped > 0 {
+                            continue;
+                        }
+                    }
+                    context.skip_idle_polls(node, *self.delay.end()).await;
                     continue;
                 }
                 Err(NotGranted::NoReply(no_reply)) => {
@@ -120,6 +145,9 @@ impl Attempts {
                     }
                 }
                 Err(refused) => return Err(refused),
+            }
+            if let Some(rest) = self.budget.rest(context.lull()) {
+                Box::pin(context.lull().rest_until_change(self.budget.node.sleep(rest))).await;
             }
             self.random_delay().await;
         }
@@ -133,7 +161,7 @@ impl Attempts {
     }
 
     fn random_delay(&mut self) -> impl Future<Output = ()> + use<> {
-        self.number += 1;
+        self.number = self.number.saturating_add(1);
         let delay = self.budget.node.draw_duration(self.delay.clone());
         self.budget.node.sleep(if self.backs_off { self.budget.backoff(delay) } else { delay })
     }

@@ -33,6 +33,9 @@ use super::Flaw;
 use election::Votes;
 use replication::LeaderState;
 
+/// The messages that can wait while a member's disk stalls. Later ones are dropped, as by etcd's `streamBufSize`.
+const QUEUE_MAX: usize = 4096;
+
 /// The configuration shared by all members of a group.
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
@@ -298,7 +301,9 @@ impl<C: Clone> Raft<C> {
     }
 
     fn send(&mut self, to: MemberId, rpc: Rpc<C>) {
-        self.messages.push((to, Message { term: self.current_term, rpc }));
+        if self.messages.len() < QUEUE_MAX {
+            self.messages.push((to, Message { term: self.current_term, rpc }));
+        }
     }
 
     fn others(&self) -> impl Iterator<Item = MemberId> + use<C> {

@@ -95,6 +95,22 @@ impl RunConfig {
         !self.faults.iter().any(|fault| breaks_trust(&fault.kind))
     }
 
+    /// Returns `true` if a clock can differ from the true time.
+    pub(crate) fn has_wrong_clocks(&self) -> bool {
+        use FaultKind::{ClockRamp, ClockRate, ClockSlew, ClockStep, ClockStrobe};
+        let moves_clock = |fault: &Fault| {
+            matches!(
+                fault.kind,
+                ClockStep { .. }
+                    | ClockRate { .. }
+                    | ClockRamp { .. }
+                    | ClockSlew { .. }
+                    | ClockStrobe { .. }
+            )
+        };
+        self.drift_ppm != (0..=0) || self.clock_offset_ns != (0..=0) || self.faults.iter().any(moves_clock)
+    }
+
     /// Returns the timeout of a downstream call: the longest work duration plus the request timeout.
     pub(crate) fn call_timeout(&self) -> Duration {
         self.work.end().saturating_add(self.timeout)

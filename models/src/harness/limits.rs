@@ -17,7 +17,7 @@ const SCALED_LIMIT: Setting = Setting::duration("scaled_limit", Duration::ZERO, 
 const MIN_STALL: Duration = Duration::from_secs(600);
 
 /// The time for which Linux retransmits to a silent host, rounded up.
-const RETRANSMISSIONS: Duration = Duration::from_secs(16 * 60);
+pub(crate) const RETRANSMISSIONS: Duration = Duration::from_secs(16 * 60);
 
 /// A century, which keeps sums of times within 64 bits of nanoseconds.
 const MAX_SCALED: Duration = Duration::from_secs(100 * 365 * 86_400);

@@ -21,7 +21,6 @@ use crate::harness::messages;
 use crate::harness::mistake::Mistake;
 use crate::harness::worker::{Backlog, Worker};
 use crate::recording::inspection::{Inspector, Observations};
-use crate::recording::lull::IDLING;
 use crate::recording::notes::Notes;
 use crate::recording::recorder::{Recorder, WorkerRecorder};
 use crate::resources::{downstream, ledger};
@@ -163,9 +162,7 @@ fn run_erased(config: &RunConfig, hooks: Hooks, start: StartService) -> RunOutpu
     if config.discards_tokens() {
         recorder.discard_tokens();
     }
-    if config.settings.choice(&IDLING) == "skip" {
-        recorder.lull.enable();
-    }
+    recorder.lull.configure(&config);
     let service = start(&mut world, &recorder, &config);
     match config.data() {
         DataPlacement::Separate => ledger::start(&mut world, &recorder, &config),

@@ -1,12 +1,13 @@
-//! Skips the polls and heartbeats that would fill a long lease while nothing happens.
+//! Skips the polls and heartbeats that would fill a long wait.
 //!
-//! A refused poll changes nothing, and the next one is refused too unless something has changed. Nearly every change is
-//! an entry of the history, including the expiry of a lease. A waiter can therefore sleep until the next such event, which
-//! makes the cost of a wait independent of its length.
+//! Nearly every change is an entry of the history, including the expiry of a lease. A client can therefore sleep until the
+//! next such event, which makes the cost of a wait independent of its length. [`waiters`] says when it does.
 //!
 //! Heartbeats stop too, once the failure detectors have dealt with the last fault. Their timers and clocks stop with them, so
 //! they do not take the gap for a failure, and go on where they were at the next event. They never stop while a link is slow or
 //! loses packets, because any one of them can then start a failover.
+
+mod waiters;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,27 +15,34 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use fencepost_checker::history::{self, Nemesis};
+use fencepost_checker::history::{self, Event, Nemesis};
 use fencepost_sim::{Node, NodeId, Probe};
 use futures_util::future::select;
 
 use crate::base::setting::Setting;
 use crate::base::signal::Signal;
+use crate::catalogue;
+use crate::client::profile::ExpiryClock;
+use crate::harness::config::RunConfig;
+
+pub(crate) use waiters::Poll;
 
 /// Whether a run skips such polls and heartbeats.
 pub(crate) const IDLING: Setting =
-    Setting::choice("idling", &["all", "skip"], "whether polls and heartbeats go on while nothing happens").with_detail(
-        "`skip` makes a long lease quick to simulate. After 2 s without an event, a waiting client polls ever less often, down \
-         to 20 times per lease, and servers that have no fault to handle send no heartbeats.",
+    Setting::choice("idling", &["auto", "all", "skip"], "whether polls and heartbeats go on while nothing happens").with_detail(
+        "With `skip`, after 2 s without an event, a waiting client polls ever less often, and servers that have no fault to \
+         handle send no heartbeats. `auto` begins that after the first 5 min without an event. With both, waiters sleep while \
+         the lock is held if there are more than 8 clients, or once 2,000 polls were refused. `all` simulates everything.",
     );
 
 /// The time after an event for which everything goes on as usual, so that it meets that event's consequences.
 const AFTERMATH_NS: u64 = 2 * SECOND_NS;
 const SECOND_NS: u64 = 1_000_000_000;
-/// The polls per lease that remain, for a change without an event, such as an expiry on a client's wrong clock.
-const POLLS_PER_LEASE: u32 = 20;
-/// The longest time for which a long poll is put off.
-const LONGEST_REST: Duration = Duration::from_secs(3600);
+/// The time without an event after which `auto` begins to skip. Runs of the usual size are simulated in full.
+const PATIENCE_NS: u64 = 300 * SECOND_NS;
+/// The refused polls that a run simulates before its waiters sleep, unless it has more than `CROWD` clients.
+const REFUSALS: u32 = 2_000;
+const CROWD: u32 = 8;
 
 /// A handle to the quiet periods of one run.
 #[derive(Clone, Debug)]
@@ -46,12 +54,15 @@ pub(crate) struct Lull {
 /// All times are true times, in nanoseconds.
 #[derive(Debug, Default)]
 pub(super) struct State {
-    is_enabled: Cell<bool>,
+    /// The time at which skipping begins, or `None` if it never does. Each event before that time postpones it.
+    enabled_from_ns: Cell<Option<u64>>,
+    occupancy: waiters::Occupancy,
+    has_wrong_clocks: Cell<bool>,
     next_event: Signal,
     /// The time that failure detectors need to deal with a fault, or `None` if heartbeats never stop.
     detection_ns: Cell<Option<u64>>,
     last_event_ns: Cell<u64>,
-    last_fault_ns: Cell<u64>,
+    last_fault_ns: Cell<Option<u64>>,
     /// The time at which heartbeats stop, unless something happens first.
     still_from_ns: Cell<u64>,
     /// The total length of the periods without heartbeats that have ended.
@@ -69,6 +80,14 @@ struct Gap {
     second_ns: Option<u64>,
 }
 
+/// The start of a silence that a failure detector times.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Stopwatch {
+    monotonic_ns: u64,
+    awake_ns: u64,
+    skipped_ns: u64,
+}
+
 /// Events.
 impl Lull {
     pub(crate) fn of(node: &Node) -> Lull {
@@ -79,13 +98,39 @@ impl Lull {
         Lull { probe: probe.clone(), state: super::Shared::of(probe).lull.clone() }
     }
 
-    pub(crate) fn enable(&self) {
-        self.state.is_enabled.set(true);
+    /// Applies the [`IDLING`] of a run, before it starts.
+    pub(crate) fn configure(&self, config: &RunConfig) {
+        let enabled_from_ns = match config.settings.choice(&IDLING) {
+            "all" => return,
+            "skip" => 0,
+            _ => PATIENCE_NS,
+        };
+        self.state.enabled_from_ns.set(Some(enabled_from_ns));
+        self.stay_until(enabled_from_ns + AFTERMATH_NS);
+        // The code of another lock may let a waiter in while the history shows a holder.
+        let is_known = catalogue::is_built_in(config.lock.family) && !config.is_timed_by_waiters();
+        let refusals = if config.clients > CROWD { 0 } else { REFUSALS };
+        self.state.occupancy.refusals_left.set(is_known.then_some(refusals));
+        self.state.has_wrong_clocks.set(config.has_wrong_clocks());
+        if config.expiry_clock() == ExpiryClock::Client {
+            self.rely_on_client_clocks();
+        }
+    }
+
+    /// Keeps the waiters awake if a wrong clock can let one take the lock before its tenure ends.
+    pub(crate) fn rely_on_client_clocks(&self) {
+        if self.state.has_wrong_clocks.get() {
+            self.state.occupancy.refusals_left.set(None);
+        }
+    }
+
+    fn is_enabled(&self) -> bool {
+        self.state.enabled_from_ns.get().is_some_and(|ns| self.probe.now_ns() >= ns)
     }
 
     /// Lets heartbeats stop once `detection` has passed since the start and since the last fault. The longest one counts.
     pub(crate) fn stop_heartbeats_after(&self, detection: Duration) {
-        if self.state.is_enabled.get() {
+        if self.state.enabled_from_ns.get().is_some() {
             self.state.detection_ns.update(|longest_ns| longest_ns.max(Some(detection.as_nanos() as u64)));
             self.stay_until(detection.as_nanos() as u64);
         }
@@ -94,17 +139,23 @@ impl Lull {
     /// Wakes the clients and servers, because something has happened.
     pub(crate) fn end(&self) {
         let state = &self.state;
-        if state.is_enabled.get() {
-            state.skipped_ns.set(self.skipped_ns());
-            state.last_event_ns.set(self.probe.now_ns());
-            self.stay_until(self.probe.now_ns() + AFTERMATH_NS);
-            state.next_event.notify_all();
+        let Some(enabled_from_ns) = state.enabled_from_ns.get() else { return };
+        let now_ns = self.probe.now_ns();
+        state.last_event_ns.set(now_ns);
+        if now_ns < enabled_from_ns {
+            state.enabled_from_ns.set(Some(now_ns + PATIENCE_NS));
+            return self.stay_until(now_ns + PATIENCE_NS + AFTERMATH_NS);
         }
+        state.skipped_ns.set(self.skipped_ns());
+        self.stay_until(now_ns + AFTERMATH_NS);
+        state.next_event.notify_all();
     }
 
-    /// Wakes them for as long as the failure detectors need.
-    pub(super) fn end_with(&self, fault: &Nemesis) {
+    /// Wakes them for an entry of the history. After a fault, they stay awake for as long as the failure detectors need.
+    pub(super) fn end_with(&self, event: &Event) {
         self.end();
+        self.state.occupancy.observe(event, self.state.last_fault_ns.get().is_some());
+        let Event::Nemesis(fault) = event else { return };
         if let Nemesis::Links { node, slower_by_ns, lost_percent, reordered_percent, .. } = *fault {
             let mut nodes = self.state.flaky_nodes.borrow_mut();
             match slower_by_ns > 0 || lost_percent > 0 || reordered_percent > 0 {
@@ -112,7 +163,7 @@ impl Lull {
                 false => nodes.remove(&node),
             };
         }
-        self.state.last_fault_ns.set(self.probe.now_ns());
+        self.state.last_fault_ns.set(Some(self.probe.now_ns()));
         self.await_detection();
     }
 
@@ -126,7 +177,7 @@ impl Lull {
     /// Keeps the heartbeats going for a server that is still recovering, unless the last fault is older than `at_most`.
     pub(crate) fn await_recovery(&self, at_most: Duration) {
         if let Some(detection_ns) = self.state.detection_ns.get().filter(|_| !self.is_still()) {
-            let limit_ns = self.state.last_fault_ns.get() + at_most.as_nanos() as u64;
+            let limit_ns = self.state.last_fault_ns.get().unwrap_or(0) + at_most.as_nanos() as u64;
             self.stay_until(limit_ns.min(self.probe.now_ns() + detection_ns));
         }
     }
@@ -145,8 +196,8 @@ impl Lull {
     /// Returns `true` while heartbeats are stopped.
     pub(crate) fn is_still(&self) -> bool {
         let state = &self.state;
-        state.detection_ns.get().is_some()
-            && self.probe.now_ns() > state.still_from_ns.get()
+        self.probe.now_ns() > state.still_from_ns.get()
+            && state.detection_ns.get().is_some()
             && state.flaky_nodes.borrow().is_empty()
     }
 
@@ -195,46 +246,37 @@ impl Lull {
         (node.wall_ns() - self.gap_ns(node) as i64).div_euclid(1_000_000)
     }
 
-    /// Returns the time on which a failure detector measures a silence: the node's monotonic time, or the true time without
-    /// those periods if there can be any. They cannot be subtracted from a clock that restarts at every boot.
-    pub(crate) fn monotonic_ns(&self, node: &Node) -> u64 {
-        if self.state.detection_ns.get().is_some() { self.awake_ns() } else { node.monotonic_ns() }
+    pub(crate) fn stopwatch(&self, node: &Node) -> Stopwatch {
+        Stopwatch {
+            monotonic_ns: node.monotonic_ns(),
+            awake_ns: self.awake_ns(),
+            skipped_ns: self.skipped_ns(),
+        }
+    }
+
+    /// Returns the time since `start` on the node's monotonic clock or, if heartbeats have stopped meanwhile, the true time
+    /// without those periods.
+    pub(crate) fn elapsed(&self, node: &Node, start: Stopwatch) -> Duration {
+        Duration::from_nanos(match self.skipped_ns() == start.skipped_ns {
+            true => node.monotonic_ns() - start.monotonic_ns,
+            false => self.awake_ns() - start.awake_ns,
+        })
     }
 
     fn gap_ns(&self, node: &Node) -> u64 {
-        if self.state.detection_ns.get().is_none() {
+        if !self.is_enabled() || self.state.detection_ns.get().is_none() {
             return 0;
         }
         let (mut gaps, probe) = (self.state.gaps.borrow_mut(), &self.probe);
         let gap = gaps.entry(node.id()).or_default();
         let new_ns = self.skipped_ns() - gap.true_ns;
-        gap.true_ns += new_ns;
-        gap.measured_ns += (u128::from(new_ns) * u128::from(SECOND_NS)
-            / u128::from(gap.second_ns.unwrap_or(SECOND_NS))) as u64;
+        if new_ns > 0 {
+            gap.true_ns += new_ns;
+            gap.measured_ns += (u128::from(new_ns) * u128::from(SECOND_NS)
+                / u128::from(gap.second_ns.unwrap_or(SECOND_NS))) as u64;
+        }
         let later_ns = probe.true_ns_of_wall(node.id(), probe.wall_ns(node.id()) + SECOND_NS as i64);
         gap.second_ns = Some((later_ns - probe.now_ns()).max(1));
         gap.measured_ns
-    }
-}
-
-/// Polls.
-impl Lull {
-    /// Returns the time for which a client that polls every `interval` can sleep unless something happens, if that saves a poll.
-    pub(crate) fn spare_time(&self, interval: Duration, lease: Duration) -> Option<Duration> {
-        let quiet_ns = self.probe.now_ns() - self.state.last_event_ns.get();
-        let is_quiet = self.state.is_enabled.get() && quiet_ns > AFTERMATH_NS;
-        let spare = Duration::from_nanos(quiet_ns.saturating_mul(3)).min(lease / POLLS_PER_LEASE);
-        // An event within the last interval is one that the client has yet to see.
-        (is_quiet && Duration::from_nanos(quiet_ns).min(spare) > 2 * interval).then_some(spare)
-    }
-
-    /// Puts off the next long poll until something happens, because servers without heartbeats change no state. A timer of
-    /// theirs that ends without an event must do so within `longest_timer` of the last one.
-    pub(crate) async fn skip_long_polls(&self, node: &Node, longest_timer: Duration) {
-        let quiet = Duration::from_nanos(self.probe.now_ns() - self.state.last_event_ns.get());
-        if self.is_still() && quiet > longest_timer {
-            // The timeout keeps the run alive, as the poll would. Boxed, so as not to enlarge the future of every acquire.
-            _ = Box::pin(node.timeout(LONGEST_REST, self.next_event())).await;
-        }
     }
 }

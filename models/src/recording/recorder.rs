@@ -63,10 +63,7 @@ impl Recorder {
         {
             tenure.token = None;
         }
-        match &event {
-            Event::Nemesis(fault) => self.lull.end_with(fault),
-            _ => self.lull.end(),
-        }
+        self.lull.end_with(&event);
         let mut entries = self.entries.borrow_mut();
         let index = entries.len() as u64;
         entries.push(Entry { index, time_ns: self.probe.now_ns(), event });

@@ -67,7 +67,7 @@ impl Paths {
     /// later messages count.
     pub fn explore(&mut self, space: &Space, trial: &HuntTrial) -> Vec<Site> {
         // The search reports a panic when it meets it.
-        let Ok((output, messages)) = panic::caught(|| run_listing_messages(&space.config(trial))) else {
+        let Ok((output, messages)) = panic::caught(|| run_listing_messages(&space.beginning(trial))) else {
             return Vec::new();
         };
         let fault = trial.faults.first();
@@ -123,7 +123,7 @@ impl Paths {
 
 /// Returns the duration of a job whose release begins as its first renewal does, judging by a run of longer jobs.
 pub(super) fn work_until_renewal_ns(space: &Space, long: &HuntTrial) -> Option<i64> {
-    let entries = panic::caught(|| run_compact(&space.config(long)).entries).ok()?;
+    let entries = panic::caught(|| run_compact(&space.beginning(long)).entries).ok()?;
     let first = |f| entries.iter().find(|entry| matches!(&entry.event, Event::Invoke(op) if op.f == f));
     let early_ns = first(F::Release)?.time_ns.checked_sub(first(F::Renew)?.time_ns)?;
     Some(long[Knob::Work].low - i64::try_from(early_ns).ok()?).filter(|ns| *ns > 0)

@@ -87,7 +87,8 @@ impl Hunt {
         options: &Options,
         progress: &mut dyn FnMut(&Report),
     ) -> Result<(), HuntError> {
-        let pool = options.pool(u64::MAX).map_err(|error| HuntError::Invalid(error.to_string()))?;
+        let pool =
+            options.pool(self.threads_max as u64).map_err(|error| HuntError::Invalid(error.to_string()))?;
         report.complete = self.search(report, &pool, options.stop, progress)
             && self.shrink_all(report, &pool, options.stop);
         Ok(())

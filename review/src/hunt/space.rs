@@ -36,6 +36,9 @@ const START_MAX: i64 = 24 * 3_600 * SECOND;
 /// The least ratio of a varied lease or timeout to the latency of one message or fsync.
 pub(super) const DELAYS_PER_WAIT: i64 = 33;
 
+/// The jobs of all clients together in a run that only plans faults. Later ones take the same paths.
+const PLANNED_JOBS: u32 = 30;
+
 /// The name of the parameter that limits the simulated time of a run.
 pub(super) const LIMIT: &str = "limit";
 
@@ -189,6 +192,15 @@ impl Space {
             config.choose_timeout(config.timeout);
         }
         RunConfig { limit: duration(self.limit_ns(trial, &config)), ..config }
+    }
+
+    /// Returns the beginning of a trial's run, which is enough to plan faults in it.
+    pub fn beginning(&self, trial: &HuntTrial) -> RunConfig {
+        let config = self.config(trial);
+        let is_fixed = self.fixed.contains(&Knob::Jobs);
+        let jobs =
+            if is_fixed { config.jobs.min(PLANNED_JOBS.div_ceil(config.clients)) } else { config.jobs };
+        RunConfig { jobs, ..config }
     }
 
     /// Returns the durations at which the behaviour of the lock can change.

@@ -3,14 +3,11 @@
 use fencepost_input::quantity::{DURATION_MAX, Span};
 use fencepost_models::harness::config::RunConfig;
 use fencepost_scenarios::definition::scale::with_durations;
+use fencepost_scenarios::design::load::{SEARCH_CLIENTS, SEARCH_JOBS};
 use fencepost_sim::fault::Fault;
 
 use super::Hunt;
 use super::trial::{HuntTrial, Knob, is_at_grant};
-
-/// The load that a scripted schedule keeps. A larger one only repeats the same situations.
-const CLIENTS_MAX: i64 = 5;
-const JOBS_MAX: i64 = 6;
 
 impl Hunt {
     /// Returns the trials of the systematic pass that are wanted, the most damaging first: a long fault at the grant
@@ -35,9 +32,9 @@ impl Hunt {
         let mut trial = HuntTrial { faults: faults.collect(), ..space.baseline(config.seed) };
         let Span { low, high } = known[Knob::Work];
         space.set(&mut trial, Knob::Work, Span { low: longer(low), high: longer(high) });
-        let clients = known[Knob::Clients].low.clamp(2, CLIENTS_MAX).max(known.clients_needed());
+        let clients = known[Knob::Clients].low.clamp(2, SEARCH_CLIENTS).max(known.clients_needed());
         space.set(&mut trial, Knob::Clients, Span::exactly(clients));
-        space.set(&mut trial, Knob::Jobs, Span::exactly(known[Knob::Jobs].low.min(JOBS_MAX)));
+        space.set(&mut trial, Knob::Jobs, Span::exactly(known[Knob::Jobs].low.min(SEARCH_JOBS)));
         space.set(&mut trial, Knob::GiveUpAfter, Span::exactly(longer(known[Knob::GiveUpAfter].low)));
         space.pace_retries(&mut trial);
         self.if_valid(trial)

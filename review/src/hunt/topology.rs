@@ -9,10 +9,11 @@
 use fencepost_input::distinct::distinct;
 use fencepost_input::quantity::{MS, Span};
 use fencepost_models::base::fault_targets::{ALL_NODES, CLIENTS, NodeInfo, is_message_event};
-use fencepost_models::harness::run::{RunOutput, run};
+use fencepost_models::harness::run::{RunOutput, run_compact};
 use fencepost_scenarios::definition::fault::fit::fits;
 use fencepost_scenarios::definition::fault::kinds::{FaultKindInfo, Needs};
 use fencepost_scenarios::definition::fault::scene::Scene;
+use fencepost_scenarios::design::load::SEARCH_CLIENTS;
 use fencepost_scenarios::execution::panic;
 use fencepost_sim::fault::{Fault, FaultKind, Share, Target, Trigger};
 
@@ -274,7 +275,9 @@ fn probe_run(space: &Space, faults: Vec<Fault>) -> Option<RunOutput> {
     let mut trial = HuntTrial { faults, ..space.baseline(0) };
     let work = Span::exactly(trial[Knob::Lease].low * 3 / 4);
     space.set(&mut trial, Knob::Work, work);
-    space.set(&mut trial, Knob::Jobs, Span::exactly(1));
+    // The user's load would only repeat the same triggers.
+    trial[Knob::Jobs] = Span::exactly(1);
+    trial[Knob::Clients] = Span::exactly(trial[Knob::Clients].low.min(SEARCH_CLIENTS));
     space.pace_retries(&mut trial);
-    panic::caught(|| run(&space.config(&trial))).ok()
+    panic::caught(|| run_compact(&space.config(&trial))).ok()
 }

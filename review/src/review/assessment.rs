@@ -5,12 +5,14 @@
 //! failover and a power loss. `search` and `liveness` add the results of their searches to the same [`Assessment`].
 
 use fencepost_checker::analysis::Promise;
+use fencepost_models::catalogue;
 use fencepost_reports::exit::Exit;
 use fencepost_reports::verdict::Verdict;
 use fencepost_scenarios::advice::remedy::{Cause, Remedy};
 use fencepost_scenarios::advice::safeguards::no_mistake;
 use fencepost_scenarios::definition::fault::PAUSE;
 use fencepost_scenarios::design::outage::Outage;
+use fencepost_scenarios::design::proof::Proof;
 use fencepost_scenarios::design::{Design, Test};
 use fencepost_scenarios::execution::runner::Options;
 use fencepost_scenarios::experiment::SEEDS;
@@ -36,7 +38,9 @@ use crate::shard::Shard;
 /// The bounds on the number of trials with which a hunt starts.
 const TRIALS_MIN: u64 = 64;
 const TRIALS_MAX: u64 = 1_000;
-/// A hunt that has found nothing continues to three times its length, up to this many trials.
+/// A hunt that cannot change the verdict has one trial for this many.
+const SHORT_HUNT_DIVISOR: u64 = 16;
+/// Without a proof, a hunt that has found nothing continues to three times its length, up to this many trials.
 const CLEAN_TRIALS_MAX: u64 = 1_500;
 /// The budget of a hunt on a cluster, in trials × servers × seconds of lease. Heartbeats dominate its cost.
 const CLUSTER_BUDGET: u64 = 30_000;
@@ -308,22 +312,38 @@ impl Assessment {
         if self.design.accepts_repeats() {
             return Ok(());
         }
-        let start = |hunt: &Hunt| hunt.start(Budget::Trials(self.trials), Shard::WHOLE);
-        let mut report = finished(&self.prepared, start(&self.prepared), options)?;
-        if report.exit() == Exit::AsExpected {
-            let longer = Budget::Trials((3 * self.trials).min(CLEAN_TRIALS_MAX).max(self.trials));
-            report = finished(&self.prepared, self.prepared.resume(report, longer, Shard::WHOLE)?, options)?;
+        let start = |hunt: &Hunt, trials| hunt.start(Budget::Trials(trials), Shard::WHOLE);
+        let [first, clean] = self.hunt_lengths();
+        let mut report = finished(&self.prepared, start(&self.prepared, first), options)?;
+        if report.exit() == Exit::AsExpected && clean > first {
+            let longer = self.prepared.resume(report, Budget::Trials(clean), Shard::WHOLE)?;
+            report = finished(&self.prepared, longer, options)?;
         }
         self.hunt = Some(report);
         // A short hunt finds a bad token far more often than the rare schedule in which that loses data.
         if self.design.relies_on_tokens() && !self.needs_fix() {
             let hunt = hunt_of(&self.design, Property::Contract)?;
-            let report = finished(&hunt, start(&hunt), options)?;
+            let report = finished(&hunt, start(&hunt, self.trials), options)?;
             let breaks = report.findings.into_iter().filter(|finding| finding.breaks(Promise::Tokens));
             self.token_breaks = breaks.map(|finding| finding.counterexample).collect();
             self.hunt_broke_tokens = !self.token_breaks.is_empty();
         }
         Ok(())
+    }
+
+    /// Returns the number of trials with which the hunt starts, and the number that it reaches if those find nothing.
+    fn hunt_lengths(&self) -> [u64; 2] {
+        let short = (self.trials / SHORT_HUNT_DIVISOR).max(TRIALS_MIN).min(self.trials);
+        // Our own tests hold the proofs against long hunts, but only for the built-in locks.
+        let is_built_in = catalogue::is_built_in(self.design.row().lock.family);
+        match self.proof() {
+            // The verdict stands, and the hunt only adds other causes.
+            Proof::Fails => [short, self.trials],
+            Proof::Proved(theorem) if is_built_in && theorem.holds_for_any_lock() => [short; 2],
+            // The proof rests on what the lock declares, and the team's settings may break that.
+            Proof::Proved(_) if is_built_in => [self.trials; 2],
+            _ => [self.trials, (3 * self.trials).min(CLEAN_TRIALS_MAX).max(self.trials)],
+        }
     }
 
     /// Returns the results in the form that `verdict` judges.

@@ -10,7 +10,7 @@ use fencepost_scenarios::design::Design;
 use fencepost_scenarios::execution::runner::Options;
 use fencepost_scenarios::file::change::Change;
 
-use super::{Assessment, Failure, Review, ReviewError, Stage};
+use super::{Assessment, Failure, Review, ReviewError, Stage, Step};
 
 /// The search for changes ends after this many rejected candidates, or once this many of them have taken a hunt.
 const CANDIDATES_MAX: usize = 12;
@@ -43,8 +43,14 @@ impl Review {
         stage: Stage,
         advisor: Advisor,
         options: &Options,
-        progress: &dyn Fn(&Design),
+        progress: &dyn Fn(Step<'_>),
     ) -> Result<(), ReviewError> {
+        // The number of candidates is not known in advance, so each counts as a quarter of the work that remains.
+        let mut left = 0.9;
+        let mut progress = |design: &Design| {
+            left *= 0.75;
+            progress(Step { design, share: 1.0 - left });
+        };
         // The reflexes are what teams try first. They are tested to say whether they are enough, and are not extended.
         let reflexes = self.original.evidence().reflexes();
         let mut queue = [reflexes.clone(), extensions(&[], &self.original, advisor)].concat();

@@ -34,9 +34,6 @@ pub(super) fn finished(hunt: &Hunt, mut report: Report, options: &Options) -> Re
     report.complete.then_some(report).ok_or(ReviewError::Interrupted)
 }
 
-/// The longest slow or lossy link in the search of a design with a long lease and heartbeats.
-const FLAKY_MAX_NS: i64 = 120_000_000_000;
-
 /// Prepares a hunt that cannot vary a design's settings.
 pub(super) fn hunt_of(design: &Design, property: Property) -> Result<Hunt, ReviewError> {
     let mut scenario = experiment::defaults();
@@ -51,9 +48,7 @@ pub(super) fn hunt_of(design: &Design, property: Property) -> Result<Hunt, Revie
         property,
         ..Request::new(design.row.lock.name)
     };
-    // No heartbeat is skipped while a link is flaky.
-    let flaky_max_ns = (design.skips_idling() && design.row.lock.has_heartbeats()).then_some(FLAKY_MAX_NS);
-    Ok(Hunt::new(&scenario, &request)?.with_flaky_links_up_to(flaky_max_ns))
+    Ok(Hunt::new(&scenario, &request)?)
 }
 
 impl From<FaultTest> for Experiment {

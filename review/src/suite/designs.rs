@@ -10,7 +10,7 @@ use fencepost_scenarios::execution::runner::Options;
 use fencepost_scenarios::file::read::is_design;
 
 use super::{Entry, Part, Report, Status};
-use crate::review::{Advisor, Review, ReviewError};
+use crate::review::{Advisor, Review, ReviewError, Step};
 
 /// One design of a suite: a file, or one of its options.
 #[derive(Debug)]
@@ -69,10 +69,11 @@ impl Part {
 
 impl DesignEntry {
     /// Reviews the design. An error goes into the outcome, so that the other files can run.
-    pub fn review(self, advisor: Advisor, options: &Options) -> DesignOutcome {
+    pub fn review(self, advisor: Advisor, options: &Options, progress: &dyn Fn(Step<'_>)) -> DesignOutcome {
         let started = Instant::now();
         let review = self.design.map_err(|error| (Exit::BadInput, error.to_string())).and_then(|design| {
-            Review::run(&design, advisor, options, &|_| {}).map_err(|error| (error.exit(), error.to_string()))
+            Review::run(&design, advisor, options, progress)
+                .map_err(|error| (error.exit(), error.to_string()))
         });
         let (exit, review) = match review {
             Ok(review) => (review.exit(), Ok(review)),

@@ -1,15 +1,34 @@
 //! Derives a scenario with another time scale, as runs on real servers need, and scales the durations of a fault.
 
 use fencepost_input::key::{Key, Value};
-use fencepost_input::quantity::{Kind, Span};
+use fencepost_input::quantity::{Kind, SECOND, Span};
+use fencepost_models::catalogue::behaviour::has_lease;
 use fencepost_models::client::lock::LockInfo;
+use fencepost_models::workload::Pace;
 use fencepost_sim::fault::{Fault, Trigger};
 
 use crate::definition::fault::{Number, Template, kinds};
 use crate::definition::parameters::{Origin, Parameter, Parameters};
-use crate::definition::scenario::Scenario;
+use crate::definition::scenario::{Row, Scenario};
+
+/// The longest lease or schedule that is cheap to simulate in full in thousands of runs.
+const SHORT_WAIT_MAX_NS: i64 = 60 * SECOND;
 
 impl Scenario {
+    /// Returns the setting that makes many runs of a row with long waits quick, unless `idling` is already given.
+    pub fn idling_for(&self, row: Row) -> Option<&'static str> {
+        (self.has_long_waits(row) && !self.parameters_of(row.lock).is_given("idling"))
+            .then_some("idling=skip")
+    }
+
+    /// Returns `true` if the lease or the schedule of a row is longer than a minute.
+    pub fn has_long_waits(&self, row: Row) -> bool {
+        let parameters = self.parameters_of(row.lock);
+        let lease_ns = has_lease(row.lock).then(|| row.lock.granted_lease_ns(parameters.lease().high));
+        let tick = parameters.get("tick_every").filter(|_| row.workload.pace == Pace::Scheduled);
+        lease_ns.max(tick.map(|tick| tick.span.high)) > Some(SHORT_WAIT_MAX_NS)
+    }
+
     /// Returns the experiment of one lock, with new `values` for some parameters, and with `faults`, whose literal
     /// durations pass through `scale`.
     ///

@@ -310,7 +310,7 @@ impl Design {
     /// default.
     pub fn hunt_settings(&self) -> Vec<String> {
         let lease = has_lease(self.row.lock).then(|| self.parameters().flag("lease"));
-        distinct(self.run_settings().into_iter().chain(lease))
+        distinct(self.run_settings().into_iter().filter(|flag| self.is_searched_with(flag)).chain(lease))
     }
 
     /// States the settings of a design that have no effect, or that its library's users would take for others. For a

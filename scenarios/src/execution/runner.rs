@@ -13,6 +13,7 @@ use fencepost_models::harness::config::RunConfig;
 use fencepost_models::harness::run::{self, RunOutput};
 use fencepost_models::resources::fence::{self, Fence};
 use fencepost_reports::exit::Exit;
+use fencepost_reports::numbers::grouped;
 use fencepost_sim::{EngineKind, RngDomain, RngStream};
 
 use crate::definition::fence_names::fence_name;
@@ -60,6 +61,19 @@ impl Options {
         wanted.min(usize::try_from(runs).unwrap_or(usize::MAX)).max(1)
     }
 
+    /// Returns these options with few enough threads that the runs of a row fit in memory together.
+    ///
+    /// # Errors
+    /// Fails if even one of them would not.
+    pub fn for_load(&self, scenario: &Scenario, row: Row) -> Result<Options, RunError> {
+        let parameters = scenario.parameters_of(row.lock);
+        let (clients, jobs) = (parameters.clients().high, parameters.jobs().high);
+        match JOBS_MAX / (clients * jobs).unsigned_abs() {
+            0 => Err(RunError::TooLarge { clients, jobs }),
+            runs => Ok(Options { threads: self.threads_for(runs), ..*self }),
+        }
+    }
+
     /// Starts the threads for `runs` runs.
     pub fn pool(&self, runs: u64) -> Result<rayon::ThreadPool, ThreadsError> {
         let threads = self.threads_for(runs);
@@ -94,6 +108,13 @@ pub enum RunError {
     /// The threads cannot be started.
     #[error(transparent)]
     Threads(#[from] ThreadsError),
+    /// A run would need too much memory.
+    #[error(
+        "clients={clients} and jobs={jobs} make more than {} jobs in one run\n\
+         set jobs={} or less, and add --seeds to test more",
+        grouped(JOBS_MAX), JOBS_MAX / clients.unsigned_abs()
+    )]
+    TooLarge { clients: i64, jobs: i64 },
     /// A history contradicts itself, which is a bug in a model. Reports the first such run by seed, then row.
     #[error(
         "the history of seed {seed} (lock {}, fence {}, workload {}) contradicts itself: {contradiction}\n\
@@ -107,11 +128,14 @@ impl RunError {
     /// Returns the exit status for this error.
     pub fn exit(&self) -> Exit {
         match self {
-            RunError::Threads(_) => Exit::BadInput,
+            RunError::Threads(_) | RunError::TooLarge { .. } => Exit::BadInput,
             RunError::Contradiction { .. } => Exit::InternalError,
         }
     }
 }
+
+/// The most jobs of all clients, in all runs that are in memory at once. Each takes up to 13 kB.
+const JOBS_MAX: u64 = 120_000;
 
 /// The approximate number of runs per thread between merges. Unmerged results fragment the heap, which slows the runs
 /// down, whereas each merge leaves the threads idle for about one run.
@@ -127,6 +151,8 @@ pub fn run_scenario(
     options: &Options,
     progress: &(dyn Fn() + Sync),
 ) -> Result<Results, RunError> {
+    let options =
+        &selection.rows.iter().try_fold(*options, |options, (row, _)| options.for_load(scenario, *row))?;
     let pool = options.pool(selection.runs())?;
     let mut rows: Vec<RowResult> =
         selection.rows.iter().map(|(row, _)| RowResult::empty(scenario, *row)).collect();

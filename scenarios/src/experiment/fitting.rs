@@ -4,7 +4,7 @@
 //! A fault that is too small for the design's timers, or that comes after the work is done, would give a
 //! clean result that proves nothing. The pause, the clock step, the length of the jobs and their number
 //! therefore grow or shrink with what the [`Probe`] has measured. A value that the team has set is never
-//! changed.
+//! changed, apart from a [load](crate::design::load) that is larger than a test needs.
 
 use fencepost_input::quantity::{DURATION_MAX, SECOND, Span, nanos};
 use fencepost_models::base::policy::Timeout;
@@ -56,6 +56,9 @@ pub fn scaled(test: Test, design: &Design, probe: &Probe, takeover: Option<Outag
         add_ticks(scenario, design)?;
     }
     outlast_pause(scenario, design)?;
+    if test == Test::Calm {
+        design.calm_load().iter().try_for_each(|flag| scenario.set(flag))?;
+    }
     Ok(experiment)
 }
 

@@ -39,7 +39,7 @@ pub const SCHEMA: &str = "fencepost.run/1";
 /// The revision of the simulator and the built-in models. Within one revision, a scenario text, row and seed always
 /// produce the same history, as far as the pinned runs of `tests/checks/revision.rs` show. Opening a saved run does not
 /// rely on that.
-pub const MODEL_REVISION: u32 = 12;
+pub const MODEL_REVISION: u32 = 13;
 
 /// The contents of `run.json`.
 #[expect(missing_docs, reason = "the field names are self-explanatory")]

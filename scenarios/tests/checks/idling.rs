@@ -3,9 +3,12 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use fencepost_models::harness::run::{run, run_watched};
+use fencepost_checker::history::{Event, F};
+use fencepost_models::catalogue;
+use fencepost_models::harness::run::{run, run_compact_watched, run_watched};
 use fencepost_scenarios::execution::runner;
-use fencepost_scenarios::{Liveness, Scenario};
+use fencepost_scenarios::file::builtin;
+use fencepost_scenarios::{Liveness, Row, Scenario};
 
 #[derive(Clone, Copy, Debug)]
 struct RunSummary {
@@ -135,4 +138,85 @@ fn no_heartbeat_is_skipped_on_a_lossy_link() {
     let [all, skipped] = outcomes("redis-cluster", fault, "work=8min", 4)
         .map(|runs| runs.iter().any(|run| run.double_holders > 0));
     assert!(all && skipped, "{all}, {skipped}");
+}
+
+/// Returns the means of the steps, double holders, lost debits, polls, waits and lengths of runs with a paused holder.
+fn means(lock: &str, settings: &str, seeds: u64) -> [f64; 6] {
+    let mut scenario = builtin::load("gc-pause").unwrap();
+    settings.split(' ').for_each(|setting| scenario.set(setting).unwrap());
+    let row = Row { lock: catalogue::lock(lock).unwrap(), ..scenario.rows()[0] };
+    let mut means = [0.0; 6];
+    for seed in 0..seeds {
+        let (config, steps) = (scenario.run_config(row, seed), Rc::new(Cell::new(0_u64)));
+        let counter = steps.clone();
+        let output = run_compact_watched(&config, Rc::new(move |_, _| counter.update(|count| count + 1)));
+        let analysis = runner::judge(&config, &output).unwrap().analysis;
+        let polls = output.entries.iter().filter_map(|entry| match &entry.event {
+            Event::Ok(op) if op.f == F::Acquire => op.attempt,
+            _ => None,
+        });
+        let figures = [
+            steps.get(),
+            analysis.counts.double_holders,
+            analysis.counts.lost_debits,
+            polls.map(u64::from).sum(),
+            analysis.acquire_ns.iter().sum(),
+            output.entries.last().unwrap().time_ns,
+        ];
+        means.iter_mut().zip(figures).for_each(|(mean, figure)| *mean += figure as f64 / seeds as f64);
+    }
+    means
+}
+
+/// Two sets of 24 runs differ by chance too: by a few percent in the sums, and by up to a third in the rare counts.
+#[test]
+fn waiters_that_sleep_meet_the_same_anomalies_and_waits() {
+    for (lock, settings) in [
+        ("redis", "clients=12 jobs=2"),
+        ("redis", "clients=12 jobs=2 retry=100ms work=150ms"),
+        ("redlock", "clients=10 jobs=1"),
+        ("postgres-lease", "clients=10 jobs=1"),
+    ] {
+        let [all, auto] =
+            ["all", "auto"].map(|idling| means(lock, &format!("{settings} idling={idling}"), 24));
+        let message = format!("{lock} {settings}: {all:?}, {auto:?}");
+        assert!(auto[0] < all[0] * 0.6, "no polls were skipped: {message}");
+        for (index, tolerance) in [(1, 0.35), (2, 0.35), (3, 0.1), (4, 0.1), (5, 0.1)] {
+            assert!(
+                all[index] > 0.0 && (auto[index] / all[index] - 1.0).abs() < tolerance,
+                "{index}: {message}"
+            );
+        }
+    }
+}
+
+#[test]
+fn ten_times_the_clients_take_about_ten_times_the_steps() {
+    let [few, many] = [3, 30].map(|clients| means("redis", &format!("clients={clients}"), 3)[0]);
+    assert!(many < 15.0 * few, "{few}, {many}");
+}
+
+#[test]
+fn a_usual_run_is_simulated_in_full() {
+    for lock in ["redis", "etcd", "redis-sentinel"] {
+        assert_eq!(means(lock, "idling=all", 2), means(lock, "idling=auto", 2), "{lock}");
+    }
+}
+
+/// A client whose clock is ahead takes the lock while the history still shows its holder.
+#[test]
+fn waiters_stay_awake_if_their_own_clocks_end_the_lease() {
+    for lock in ["redis-getset", "shedlock-jdbc"] {
+        let [all, auto] = ["all", "auto"]
+            .map(|idling| means(lock, &format!("clients=10 jobs=1 clock_offset=0s..2s idling={idling}"), 1));
+        assert_eq!(all, auto, "{lock}");
+    }
+}
+
+#[test]
+fn the_steps_of_a_wait_do_not_grow_with_its_length() {
+    for lock in ["redis", "etcd", "redis-sentinel"] {
+        let [hour, day] = ["1h", "24h"].map(|time| means(lock, &format!("lease={time} pause={time}"), 1)[0]);
+        assert!(day < 2.0 * hour, "{lock}: {hour}, {day}");
+    }
 }

@@ -20,7 +20,7 @@ use fencepost_scenarios::failure::question::{Answer, Question};
 
 use super::{Arguments, pauses};
 use crate::cli::output::{Flag, Outputs};
-use crate::cli::progress::spinner;
+use crate::cli::progress::Progress;
 use crate::cli::screen::Screen;
 use crate::cli::{interrupt, program};
 
@@ -241,9 +241,10 @@ fn simulate(
     screen: &Screen,
 ) -> anyhow::Result<Diagnosis> {
     let options = interrupt::run_options(threads);
-    let spinner = spinner(screen.is_quiet());
-    let progress = |failure: &Failure| spinner.set_message(format!("simulating the cause {}", failure.name));
-    match Diagnosis::run(design, incident, &options, &progress) {
+    let progress = Progress::in_percent("review", screen.is_quiet());
+    let show =
+        |failure: &Failure, share| progress.reach(share, &format!("simulating the cause {}", failure.name));
+    match Diagnosis::run(design, incident, &options, &show) {
         // `cli::run` takes the exit status from a `RunError`, so that must not stay wrapped.
         Err(ReviewError::Run(error)) => Err(error.into()),
         result => Ok(result?),

@@ -18,6 +18,8 @@ use crate::cli::screen::Screen;
 
 const MILLISECOND: i64 = 1_000_000;
 const DAY: i64 = 86_400_000 * MILLISECOND;
+/// The size of all logs together. A pipe may have a quarter of it.
+const BYTES_MAX: usize = 1 << 30;
 const ASK_FOR_PERIOD: &str =
     "state the period, as in `--observed 24h`, and add `--processes N` if it covers several";
 
@@ -57,7 +59,7 @@ impl PauseArguments {
             self.leases.is_empty() || designs.iter().any(|design| has_lease(design.row().lock)),
             "--leases has no effect on a lock without a lease; omit it"
         );
-        let mut sources = Vec::new();
+        let (mut sources, mut bytes) = (Vec::new(), 0);
         for (index, path) in self.pauses.iter().enumerate() {
             let name = input::name(path);
             ensure!(!self.pauses[..index].contains(path), "{name}: the file is given twice; omit one");
@@ -65,7 +67,13 @@ impl PauseArguments {
                 !path.is_dir(),
                 "{name}: this is a directory; name the logs in it, as in `--pauses DIR/gc.log*`"
             );
-            sources.push(input::source(&name, path, usize::MAX, screen.is_quiet()).context(name)?);
+            bytes += path.metadata().map_or(0, |metadata| metadata.len());
+            ensure!(
+                bytes <= BYTES_MAX as u64,
+                "{name}: the logs are limited to {} GiB in all; keep only their lines about pauses, or a shorter period",
+                BYTES_MAX >> 30
+            );
+            sources.push(input::source(&name, path, BYTES_MAX, screen.is_quiet()).context(name)?);
         }
         let pauses = Pauses::read(&sources, self.pause_unit)?;
         let usage = Usage::new(self.period_ns(&pauses)?, self.held, self.contention);

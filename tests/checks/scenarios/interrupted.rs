@@ -138,7 +138,7 @@ fn one_signal_ends_a_single_long_run_and_keeps_finished_results() {
     let dir = scratch("long-run");
     let text = "format = 1\ntitle = \"t\"\ndescription = \"d\"\nlocks = [\"redis\"]\nfences = [\"off\"]\n\
                 workloads = [\"ledger\"]\nseeds = 1\n[[expect]]\nlost_debits = 0\n";
-    let long = "[parameters]\nlease = \"24h\"\nwork = \"20h\"\nretry = \"1ms\"\nlimit = \"240h\"\n";
+    let long = "[parameters]\nlease = \"24h\"\nwork = \"20h\"\nretry = \"1ms\"\nlimit = \"240h\"\nidling = \"all\"\n";
     fs::write(dir.join("a-short.toml"), text).unwrap();
     fs::write(dir.join("b-long.toml"), [text, long].concat()).unwrap();
     for signal in ["INT", "TERM"] {

@@ -34,9 +34,10 @@ impl Ran {
 /// Recognises an estimate, its hints, a heartbeat such as `calm: 5 of 60 runs` and the notice after a signal.
 fn is_progress(line: &str) -> bool {
     let words = Vec::from_iter(line.split_whitespace());
-    let is_heartbeat = words.windows(5).any(|window| {
-        let counts_runs = window[2] == "of" && window[4].starts_with("runs");
-        window[0].ends_with(':') && (counts_runs || window[2] == "%,")
+    let is_heartbeat = (0..words.len()).any(|start| match words[start..] {
+        [name, _, "%" | "%,", ..] => name.ends_with(':') && start <= 1,
+        [name, _, "of", _, runs, ..] => name.ends_with(':') && runs.starts_with("runs"),
+        _ => false,
     });
     is_heartbeat || line.contains("; press Ctrl-C ") || line.starts_with("  to shorten it: ")
 }

@@ -27,7 +27,7 @@ pub(super) fn design(lock: &str) -> Design {
 }
 
 fn diagnose(lock: &str, symptom: &str) -> Diagnosis {
-    Diagnosis::run(&design(lock), Incident::of(symptom.parse().unwrap()), &Options::default(), &|_| {})
+    Diagnosis::run(&design(lock), Incident::of(symptom.parse().unwrap()), &Options::default(), &|_, _| {})
         .unwrap()
 }
 

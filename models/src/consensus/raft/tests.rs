@@ -206,3 +206,12 @@ fn a_response_to_an_earlier_term_does_not_confirm_a_read() {
     assert!(deposed.is_leader() && deposed.read(2));
     assert_eq!(deposed.ready().expect("it sends heartbeats").reads, [], "the read would miss the entry");
 }
+
+#[test]
+fn a_member_whose_disk_stalls_queues_a_bounded_number_of_messages() {
+    let mut network = Network::new(3, None);
+    network.elect(0, &[1, 2]);
+    let leader = &mut network.members[0];
+    (0..3 * QUEUE_MAX).for_each(|_| leader.tick());
+    assert_eq!(leader.ready().unwrap().messages.len(), QUEUE_MAX);
+}

@@ -13,7 +13,7 @@ use fencepost_sim::{Datagrams, Label, Message, Node, NodeId};
 
 use super::catalog::{Catalog, Command, Reason, SessionId};
 use crate::consensus::Member;
-use crate::recording::lull::Lull;
+use crate::recording::lull::{Lull, Stopwatch};
 use crate::recording::notes::Note;
 use crate::systems::cluster::registry::Registry;
 
@@ -48,7 +48,7 @@ pub(super) struct Checks {
     /// Time without a response after which a check fails.
     fails_after: Duration,
     /// Monotonic time of the first unanswered probe, for each session and its client.
-    silent_since_ns: RefCell<BTreeMap<(SessionId, NodeId), u64>>,
+    silent_since: RefCell<BTreeMap<(SessionId, NodeId), Stopwatch>>,
 }
 
 impl Checks {
@@ -58,21 +58,21 @@ impl Checks {
         registry: &Rc<Registry>,
         fails_after: Duration,
     ) -> Rc<Self> {
-        let (node, member, silent_since_ns) = (node.clone(), member.clone(), RefCell::default());
+        let (node, member, silent_since) = (node.clone(), member.clone(), RefCell::default());
         Rc::new(Checks {
             port: node.datagrams(PORT),
             node,
             member,
             registry: registry.clone(),
             fails_after,
-            silent_since_ns,
+            silent_since,
         })
     }
 
     pub(super) async fn listen(self: Rc<Self>) {
         loop {
             let (client, _) = self.port.recv().await;
-            self.silent_since_ns.borrow_mut().retain(|(_, probed), _| *probed != client);
+            self.silent_since.borrow_mut().retain(|(_, probed), _| *probed != client);
         }
     }
 
@@ -81,13 +81,13 @@ impl Checks {
         loop {
             lull.idle(&self.node, PROBE_INTERVAL).await;
             if !self.member.leader_status().is_ready_leader {
-                self.silent_since_ns.borrow_mut().clear();
+                self.silent_since.borrow_mut().clear();
                 continue;
             }
             let sessions: Vec<_> = self.member.state().checked_sessions().collect();
             for (session, client) in sessions {
                 self.port.send(client, AreYouWell);
-                if self.check_timeout(session, client, lull.monotonic_ns(&self.node)) {
+                if self.check_timeout(session, client, &lull) {
                     self.registry.note(self.node.id(), Note::FailedHealthCheck);
                     let (member, end) =
                         (self.member.clone(), Command::Invalidate(session, Reason::CheckFailed));
@@ -99,8 +99,9 @@ impl Checks {
         }
     }
 
-    fn check_timeout(&self, session: SessionId, client: NodeId, now_ns: u64) -> bool {
-        let since_ns = *self.silent_since_ns.borrow_mut().entry((session, client)).or_insert(now_ns);
-        Duration::from_nanos(now_ns - since_ns) >= self.fails_after
+    fn check_timeout(&self, session: SessionId, client: NodeId, lull: &Lull) -> bool {
+        let since =
+            *self.silent_since.borrow_mut().entry((session, client)).or_insert(lull.stopwatch(&self.node));
+        lull.elapsed(&self.node, since) >= self.fails_after
     }
 }

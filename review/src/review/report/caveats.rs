@@ -226,6 +226,7 @@ fn untested(review: &Review) -> Vec<String> {
         };
         sentences.push(format!("Your outage limit during a network partition{mid_operation}."));
     }
+    sentences.extend(best.design.untested_load());
     sentences.extend(hangs(best));
     sentences
 }

@@ -7,6 +7,7 @@ mod process;
 mod system;
 
 use std::mem::discriminant;
+use std::sync::LazyLock;
 
 use fencepost_input::key::{Absent, Key, Value, key};
 use fencepost_sim::fault::{FaultKind as Effect, PauseCause, Shape, Target};
@@ -81,17 +82,21 @@ pub fn named(name: &str) -> Option<&'static FaultKindInfo> {
 
 /// Returns the table entry for a fault.
 pub fn of<N>(what: &Effect<N>) -> &'static FaultKindInfo {
+    // Every run looks its faults up several times.
+    static BARE: LazyLock<Vec<(Effect<()>, &FaultKindInfo)>> =
+        LazyLock::new(|| all().map(|kind| (kind.kind.map(&mut |_| ()), kind)).collect());
     let wanted = what.map(&mut |_| ());
-    let is_same = |kind: &&FaultKindInfo| match kind.kind.map(&mut |_| ()) {
+    let is_same = |(listed, _): &&(Effect<()>, _)| {
         // The faults of all systems share one variant, so its content must be compared too.
-        listed @ Effect::System { .. } => listed == wanted,
-        listed => discriminant(&listed) == discriminant(&wanted),
+        discriminant(listed) == discriminant(&wanted)
+            && (!matches!(listed, Effect::System { .. }) || *listed == wanted)
     };
-    all().find(is_same).expect("every fault kind is in the table")
+    BARE.iter().find(is_same).map(|(_, kind)| *kind).expect("every fault kind is in the table")
 }
 
 fn is_among<N>(kinds: &[FaultKindInfo], what: &Effect<N>) -> bool {
-    kinds.iter().any(|kind| kind.name == of(what).name)
+    let name = of(what).name;
+    kinds.iter().any(|kind| kind.name == name)
 }
 
 /// Returns `true` if a fault acts on the links between nodes.

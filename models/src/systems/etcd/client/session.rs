@@ -187,6 +187,17 @@ impl Session {
                 }
                 LeaseAction::End => return self.end(id),
             }
+            // The library repeats a keepalive twice a second until the lease is over, which may be a day later.
+            if let (Some(Lease { acked_ns, ttl_ns, .. }), Some(interval_ns)) =
+                (self.lease.get(), self.interval_ns)
+            {
+                let [overdue, left] =
+                    [self.clock_ns() - acked_ns - interval_ns, acked_ns + ttl_ns - self.clock_ns()]
+                        .map(|ns| Duration::from_nanos(ns.max(0).unsigned_abs()));
+                if let Some(rest) = lull.rest_after_failures(overdue, Duration::ZERO) {
+                    lull.rest_until_change(self.node.idle(rest.min(left))).await;
+                }
+            }
             lull.idle_at_most(&self.node, POLL_INTERVAL, next_action).await;
         }
     }

@@ -85,7 +85,7 @@ async fn supervise(
         servers.iter().map(|server| (*server, Rpc::new(&node, *server, ADMINISTRATION, CHECK).background())),
     );
     let lull = Lull::of(&node);
-    let (mut seen_ns, mut published) = (lull.monotonic_ns(&node), platform.dns.get());
+    let (mut seen, mut published) = (lull.stopwatch(&node), platform.dns.get());
     let mut responded_ns = node.monotonic_ns();
     let mut short_since_ns = None;
     loop {
@@ -102,7 +102,7 @@ async fn supervise(
         let is_rebooting = platform.is_rebooting.get()
             && Duration::from_nanos(node.monotonic_ns() - responded_ns) < REBOOT_MAX;
         if is_up || is_rebooting {
-            seen_ns = lull.monotonic_ns(&node);
+            seen = lull.stopwatch(&node);
         }
         if is_up && std::mem::replace(&mut published, primary) != primary {
             let (platform, delay) = (platform.clone(), node.idle(dns_delay));
@@ -123,13 +123,13 @@ async fn supervise(
             lull.end();
             lull.await_detection();
         }
-        let is_overdue = !is_up && Duration::from_nanos(lull.monotonic_ns(&node) - seen_ns) >= detection;
+        let is_overdue = !is_up && lull.elapsed(&node, seen) >= detection;
         let replicas = responses().filter(|(_, info)| info.follows.is_some());
         match replicas.rev().max_by_key(|(_, info)| info.offset).filter(|_| is_overdue && !is_rebooting) {
             Some((best, _)) => {
                 platform.designate(best);
                 node.idle(promotion).await;
-                seen_ns = lull.monotonic_ns(&node);
+                seen = lull.stopwatch(&node);
             }
             None => lull.idle_at_most(&node, CHECK, || until_launch).await,
         }

@@ -32,7 +32,7 @@ class Needs:
 
 
 def crates(names: str) -> Needs:
-    """Selects every test of these crates. `models` includes `models-unit`."""
+    """Selects every test of these crates. A name such as `models` includes `models-unit`."""
     return Needs(tests=frozenset(f"^fencepost-{name}" for name in names.split()))
 
 

@@ -5,7 +5,7 @@ pub mod behaviour;
 pub mod config;
 mod erased;
 pub mod lease;
-pub(crate) mod limits;
+mod limits;
 pub mod messages;
 pub(crate) mod mistake;
 pub mod requests;

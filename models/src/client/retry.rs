@@ -8,7 +8,6 @@ use fencepost_sim::Node;
 
 use crate::base::rpc::NoReply;
 use crate::client::lock::{Grant, Lock, NotGranted, RequestContext};
-use crate::harness::limits::RETRANSMISSIONS;
 use crate::recording::lull::Lull;
 
 const MAX_DOUBLINGS: u32 = 5;
@@ -49,7 +48,10 @@ impl RetryBudget {
     /// Returns the time for which the client can skip its retries, in an outage that has outlasted every timer of TCP.
     fn rest(&self, lull: &Lull) -> Option<Duration> {
         let failing = Duration::from_nanos(self.node.monotonic_ns() - self.since_ns.get()?);
-        Some(lull.rest_after_failures(failing, RETRANSMISSIONS)?.min(self.limit.saturating_sub(failing)))
+        Some(
+            lull.rest_after_failures(failing, lull.unaided_recovery())?
+                .min(self.limit.saturating_sub(failing)),
+        )
     }
 
     /// Returns `delay`, doubled for each consecutive missing response, up to a factor of 32 and to 10 s.

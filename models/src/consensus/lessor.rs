@@ -59,7 +59,10 @@ pub struct Lessor<M: Machine> {
     config: LessorConfig,
     /// The term in which this server, as leader, restarted all leases. `None` if it is not the leader.
     leader_term: Cell<Option<u64>>,
-    /// Expiry times, in nanoseconds on the monotonic clock.
+    lull: Lull,
+    /// The time for which sessions had rested when this process started.
+    rested_before_ns: u64,
+    /// Expiry times, on the clock of [`now_ns`](Self::now_ns).
     expiries: RefCell<BTreeMap<LeaseId, u64>>,
     /// Leases with a revocation in flight.
     expiring: RefCell<BTreeSet<LeaseId>>,
@@ -70,12 +73,24 @@ impl<M: Leased> Lessor<M> {
     pub fn new(node: &Node, member: &Rc<Member<M>>, config: LessorConfig) -> Rc<Self> {
         let (node, member, leader_term) = (node.clone(), member.clone(), Cell::new(None));
         let (expiries, expiring) = Default::default();
-        let lessor = Rc::new(Lessor { node, member, config, leader_term, expiries, expiring });
+        let lull = Lull::of(&node);
+        let rested_before_ns = lull.rested_ns();
+        let lessor =
+            Rc::new(Lessor { node, member, config, leader_term, lull, rested_before_ns, expiries, expiring });
         lessor.node.expose(&lessor, |lessor, state: &mut ServerState| {
             let expiry_ns = state.lease.and_then(|id| lessor.expiries.borrow().get(&id).copied());
-            state.expiry = expiry_ns.map(Expiry::Monotonic);
+            state.expiry = expiry_ns.map(|ns| Expiry::Monotonic(ns + lessor.rested_ns()));
         });
         lessor
+    }
+
+    fn rested_ns(&self) -> u64 {
+        self.lull.rested_ns() - self.rested_before_ns
+    }
+
+    /// Returns the monotonic time, without the rests of idle sessions.
+    fn now_ns(&self) -> u64 {
+        self.node.monotonic_ns().saturating_sub(self.rested_ns())
     }
 
     /// Tracks and expires leases. Never returns.
@@ -105,9 +120,9 @@ impl<M: Leased> Lessor<M> {
         }
     }
 
-    /// Returns the monotonic expiry time of a lease that is renewed now.
+    /// Returns the expiry time of a lease that is renewed now.
     fn expiry_after(&self, ttl: Duration) -> u64 {
-        let end_ns = self.node.monotonic_ns().saturating_add(ttl.as_nanos() as u64);
+        let end_ns = self.now_ns().saturating_add(ttl.as_nanos() as u64);
         match self.config.round_up_to.as_nanos() as u64 {
             0 => end_ns,
             // Strictly later.
@@ -124,7 +139,7 @@ impl<M: Leased> Lessor<M> {
     /// Returns the remaining time of a lease, or `None` if this server does not track it.
     pub fn remaining(&self, id: LeaseId) -> Option<Duration> {
         let expiry_ns = *self.expiries.borrow().get(&id)?;
-        Some(Duration::from_nanos(expiry_ns.saturating_sub(self.node.monotonic_ns())))
+        Some(Duration::from_nanos(expiry_ns.saturating_sub(self.now_ns())))
     }
 
     /// Renews a lease and returns its TTL. If the lease has expired, waits for its revocation and returns
@@ -136,7 +151,7 @@ impl<M: Leased> Lessor<M> {
         if !self.confirm_leadership().await {
             return Err(NotLeader);
         }
-        let now_ns = self.node.monotonic_ns();
+        let now_ns = self.now_ns();
         let is_live = self.expiries.borrow().get(&id).is_some_and(|expiry| now_ns < *expiry);
         if !is_live {
             while self.member.state().ttl(id).is_some() {
@@ -170,11 +185,13 @@ impl<M: Leased> Lessor<M> {
     async fn expire_leases(self: Rc<Self>) {
         // All nodes start together. Without a random phase, this timer would stay in step with the clients' keepalives.
         self.node.idle(self.node.draw_duration(Duration::ZERO..=self.config.check_interval)).await;
-        let lull = Lull::of(&self.node);
-        let first_expiry = || self.expiries.borrow().keys().filter_map(|id| self.remaining(*id)).min();
+        let first_expiry = || {
+            let first = self.expiries.borrow().keys().filter_map(|id| self.remaining(*id)).min();
+            first.filter(|_| self.lull.resting_ns().is_none())
+        };
         loop {
-            lull.idle_at_most(&self.node, self.config.check_interval, first_expiry).await;
-            let now_ns = self.node.monotonic_ns();
+            self.lull.idle_at_most(&self.node, self.config.check_interval, first_expiry).await;
+            let now_ns = self.now_ns();
             let if_expired = |(id, expiry): (&LeaseId, &u64)| (*expiry <= now_ns).then_some(*id);
             let expired: Vec<LeaseId> = self.expiries.borrow().iter().filter_map(if_expired).collect();
             for id in expired {

@@ -17,7 +17,7 @@ const SCALED_LIMIT: Setting = Setting::duration("scaled_limit", Duration::ZERO, 
 const MIN_STALL: Duration = Duration::from_secs(600);
 
 /// The time for which Linux retransmits to a silent host, rounded up.
-pub(crate) const RETRANSMISSIONS: Duration = Duration::from_secs(16 * 60);
+const RETRANSMISSIONS: Duration = Duration::from_secs(16 * 60);
 
 /// A century, which keeps sums of times within 64 bits of nanoseconds.
 const MAX_SCALED: Duration = Duration::from_secs(100 * 365 * 86_400);
@@ -98,7 +98,7 @@ impl RunConfig {
     }
 
     /// Returns how long a driver that never leaves a silent connection stays with a primary that has been replaced.
-    fn time_with_dead_primary(&self) -> Duration {
+    pub(crate) fn time_with_dead_primary(&self) -> Duration {
         let policy = self.request_policy();
         let stays = policy.multiplexing.is_some_and(|multiplexing| multiplexing.silent_timeouts.is_none());
         match stays && self.profile().failover_setting.is_some() {

@@ -40,6 +40,8 @@ const AFTERMATH_NS: u64 = 2 * SECOND_NS;
 const SECOND_NS: u64 = 1_000_000_000;
 /// The time without an event after which `auto` begins to skip. Runs of the usual size are simulated in full.
 const PATIENCE_NS: u64 = 300 * SECOND_NS;
+/// Linux's `TCP_RTO_MAX`.
+const RETRANSMISSION_INTERVAL_MAX: Duration = Duration::from_secs(120);
 /// The refused polls that a run simulates before its waiters sleep, unless it has more than `CROWD` clients.
 const REFUSALS: u32 = 2_000;
 const CROWD: u32 = 8;
@@ -58,6 +60,7 @@ pub(super) struct State {
     enabled_from_ns: Cell<Option<u64>>,
     occupancy: waiters::Occupancy,
     has_wrong_clocks: Cell<bool>,
+    unaided_recovery: Cell<Duration>,
     next_event: Signal,
     /// The time that failure detectors need to deal with a fault, or `None` if heartbeats never stop.
     detection_ns: Cell<Option<u64>>,
@@ -67,6 +70,10 @@ pub(super) struct State {
     still_from_ns: Cell<u64>,
     /// The total length of the periods without heartbeats that have ended.
     skipped_ns: Cell<u64>,
+    /// The time without an event after which sessions rest too, or `None` if they never do.
+    rest_after_ns: Cell<Option<u64>>,
+    /// The total length of those rests that have ended.
+    rested_ns: Cell<u64>,
     flaky_nodes: RefCell<BTreeSet<history::NodeId>>,
     gaps: RefCell<BTreeMap<NodeId, Gap>>,
 }
@@ -111,6 +118,7 @@ impl Lull {
         let is_known = catalogue::is_built_in(config.lock.family) && !config.is_timed_by_waiters();
         let refusals = if config.clients > CROWD { 0 } else { REFUSALS };
         self.state.occupancy.refusals_left.set(is_known.then_some(refusals));
+        self.state.unaided_recovery.set(config.time_with_dead_primary() + RETRANSMISSION_INTERVAL_MAX);
         self.state.has_wrong_clocks.set(config.has_wrong_clocks());
         if config.expiry_clock() == ExpiryClock::Client {
             self.rely_on_client_clocks();
@@ -141,6 +149,7 @@ impl Lull {
         let state = &self.state;
         let Some(enabled_from_ns) = state.enabled_from_ns.get() else { return };
         let now_ns = self.probe.now_ns();
+        state.rested_ns.set(self.rested_ns());
         state.last_event_ns.set(now_ns);
         if now_ns < enabled_from_ns {
             state.enabled_from_ns.set(Some(now_ns + PATIENCE_NS));
@@ -154,7 +163,7 @@ impl Lull {
     /// Wakes them for an entry of the history. After a fault, they stay awake for as long as the failure detectors need.
     pub(super) fn end_with(&self, event: &Event) {
         self.end();
-        self.state.occupancy.observe(event, self.state.last_fault_ns.get().is_some());
+        self.state.occupancy.observe(event, self.probe.now_ns(), self.state.last_fault_ns.get().is_some());
         let Event::Nemesis(fault) = event else { return };
         if let Nemesis::Links { node, slower_by_ns, lost_percent, reordered_percent, .. } = *fault {
             let mut nodes = self.state.flaky_nodes.borrow_mut();
@@ -278,5 +287,32 @@ impl Lull {
         let later_ns = probe.true_ns_of_wall(node.id(), probe.wall_ns(node.id()) + SECOND_NS as i64);
         gap.second_ns = Some((later_ns - probe.now_ns()).max(1));
         gap.measured_ns
+    }
+}
+
+/// Sessions.
+///
+/// A session that holds a lock is renewed or expires within a lease, and both are events. After a few leases without one,
+/// every session is idle, as between the runs of a scheduled job. Its keepalives then stop, and so do the clocks on which
+/// its client and its server time it.
+impl Lull {
+    /// Lets sessions with this TTL rest. Their clients and servers must subtract [`rested_ns`](Self::rested_ns).
+    pub(crate) fn rest_sessions_of(&self, ttl: Duration) {
+        // A rest is measured in true time.
+        if !self.state.has_wrong_clocks.get() {
+            self.state.rest_after_ns.set(Some(3 * ttl.as_nanos() as u64));
+        }
+    }
+
+    /// Returns the length of the current rest, or `None` if sessions are not resting.
+    pub(crate) fn resting_ns(&self) -> Option<u64> {
+        let state = &self.state;
+        let from_ns = state.last_event_ns.get().saturating_add(state.rest_after_ns.get()?);
+        self.probe.now_ns().checked_sub(from_ns.max(state.still_from_ns.get())).filter(|_| self.is_still())
+    }
+
+    /// Returns the total time for which sessions have rested.
+    pub(crate) fn rested_ns(&self) -> u64 {
+        self.state.rested_ns.get() + self.resting_ns().unwrap_or(0)
     }
 }

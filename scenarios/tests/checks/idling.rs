@@ -220,3 +220,37 @@ fn the_steps_of_a_wait_do_not_grow_with_its_length() {
         assert!(day < 2.0 * hour, "{lock}: {hour}, {day}");
     }
 }
+
+/// Returns the steps of an hourly job on etcd, the token of each grant, and whether the service kept its contract.
+fn hourly(fault: &str, settings: &str) -> (u64, Vec<Option<u64>>, bool) {
+    let text = format!(
+        "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = 'etcd'\nworkloads = 'tick'\nfences = 'off'\nfaults = [{fault}]"
+    );
+    let mut scenario = Scenario::parse("t", "t.toml", &text).unwrap();
+    format!("jobs=2 tick_every=1h {settings}").split(' ').for_each(|setting| scenario.set(setting).unwrap());
+    let (config, steps) = (scenario.run_config(scenario.rows()[0], 0), Rc::new(Cell::new(0_u64)));
+    let counter = steps.clone();
+    let output = run_compact_watched(&config, Rc::new(move |_, _| counter.update(|count| count + 1)));
+    let tokens = output.entries.iter().filter_map(|entry| match &entry.event {
+        Event::Ok(op) if op.f == F::Acquire => Some(op.token),
+        _ => None,
+    });
+    let analysis = runner::judge(&config, &output).unwrap().analysis;
+    assert_eq!(analysis.counts.jobs_finished, 2, "{fault} {settings}");
+    (steps.get(), tokens.collect(), analysis.contract.broken().is_empty())
+}
+
+#[test]
+fn idle_sessions_rest_between_the_runs_of_a_schedule() {
+    let [hour, day] = ["1h", "24h"].map(|every| hourly("", &format!("idling=skip tick_every={every}")).0);
+    assert!(day < hour * 3 / 2, "{hour}, {day}");
+    for fault in [
+        "",
+        "{ kind = 'pause', target = 'all clients', at = '90min', duration = '1min' }",
+        "{ kind = 'power-off', target = 'leader', at = '90min', duration = '1min' }",
+    ] {
+        let [(_, all, is_kept), (_, skipped, is_kept_too)] =
+            ["idling=all", "idling=skip"].map(|idling| hourly(fault, idling));
+        assert!(is_kept && is_kept_too && all.len() == skipped.len(), "{fault}: {all:?}, {skipped:?}");
+    }
+}

@@ -35,12 +35,13 @@ pub(super) struct Occupancy {
     place: Cell<Option<(LockId, NodeId)>>,
     /// The number of events, other than a plain handover, after which a poll may have another outcome.
     disturbances: Cell<u64>,
+    last_disturbance_ns: Cell<u64>,
     /// Signalled at each of those, and when the lock becomes free.
     changed: Signal,
 }
 
 impl Occupancy {
-    pub(super) fn observe(&self, event: &Event, has_had_fault: bool) {
+    pub(super) fn observe(&self, event: &Event, now_ns: u64, has_had_fault: bool) {
         let holder = self.holder.get().map(|(hold, _)| hold);
         let is_disturbed = match event {
             Event::Grant(tenure) => {
@@ -70,6 +71,7 @@ impl Occupancy {
         };
         if is_disturbed {
             self.disturbances.update(|count| count + 1);
+            self.last_disturbance_ns.set(now_ns);
             self.changed.notify_all();
         }
     }
@@ -156,13 +158,18 @@ impl Lull {
     }
 
     /// Returns the time by which a request that has failed for `failing` can be put off, if that is worthwhile. The first
-    /// `grace` of the failure, and of the time since the last fault, does not count.
+    /// `grace` of the failure, and of the time since the last fault or change of the service, does not count.
     pub(crate) fn rest_after_failures(&self, failing: Duration, grace: Duration) -> Option<Duration> {
-        let since_fault =
-            Duration::from_nanos(self.probe.now_ns() - self.state.last_fault_ns.get().unwrap_or(0));
-        let rest = failing.min(since_fault).saturating_sub(grace) / FAILURE_DIVISOR;
+        let steady =
+            Duration::from_nanos(self.probe.now_ns() - self.state.occupancy.last_disturbance_ns.get());
+        let rest = failing.min(steady).saturating_sub(grace) / FAILURE_DIVISOR;
         let is_steady = self.is_enabled() && self.state.flaky_nodes.borrow().is_empty();
         (is_steady && rest > Duration::from_nanos(AFTERMATH_NS)).then_some(rest)
+    }
+
+    /// Returns the time within which a client may recover by itself, as when TCP retransmits or gives up a connection.
+    pub(crate) fn unaided_recovery(&self) -> Duration {
+        self.state.unaided_recovery.get()
     }
 
     /// Waits for `rest`, or until a fault begins or ends, or the lock or its service changes state.

@@ -84,7 +84,7 @@ pub(crate) struct Registry {
     ledger_recorder: LedgerRecorder,
 }
 
-/// The latest grant or renewal of a lease, in true time.
+/// The latest grant or renewal of a lease, in true time without the rests of sessions.
 #[derive(Clone, Copy, Debug)]
 struct Lease {
     since_ns: u64,
@@ -168,8 +168,12 @@ impl Registry {
         }
     }
 
+    fn now_ns(&self) -> u64 {
+        self.recorder.probe().now_ns() - self.recorder.lull.rested_ns()
+    }
+
     fn owner(&self, ownership: Ownership) -> Option<Owner> {
-        let now_ns = self.recorder.probe().now_ns();
+        let now_ns = self.now_ns();
         let left_ns = |lease: &Lease| lease.ttl_ns.saturating_sub(now_ns - lease.since_ns).max(1);
         let ttl_ns = self.leases.borrow().get(&ownership.lease).map(left_ns);
         let Ownership { token, lease, by } = ownership;
@@ -177,7 +181,7 @@ impl Registry {
     }
 
     fn restart_lease(&self, lease: u64, ttl: Duration) {
-        let (since_ns, ttl_ns) = (self.recorder.probe().now_ns(), ttl.as_nanos() as u64);
+        let (since_ns, ttl_ns) = (self.now_ns(), ttl.as_nanos() as u64);
         self.leases.borrow_mut().insert(lease, Lease { since_ns, ttl_ns });
     }
 

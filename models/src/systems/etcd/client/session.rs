@@ -39,6 +39,7 @@ pub(super) struct Session {
     interval_ns: Option<i64>,
     pub(super) heartbeats: Heartbeats,
     uses_wall_clock: bool,
+    lull: Lull,
     lease: Cell<Option<Lease>>,
     /// Whether an indeterminate request under this lease may still take effect.
     is_in_doubt: Cell<bool>,
@@ -54,6 +55,8 @@ struct Lease {
     sent_ns: u64,
     /// Arrival time of that acknowledgement, on the library's clock.
     acked_ns: i64,
+    /// The rests of idle sessions by which those two times have been postponed.
+    rested_ns: u64,
     /// Whether the library has stopped renewing the lease.
     is_over: bool,
 }
@@ -80,21 +83,34 @@ impl Session {
             interval_ns: config.renew_every().map(|every| every.as_nanos() as i64),
             heartbeats: Heartbeats::default(),
             uses_wall_clock,
+            lull: Lull::of(node),
             lease: Cell::new(None),
             is_in_doubt: Cell::new(false),
         })
     }
 
+    /// Returns the latest lease, as if its keepalives had gone on while it rested.
+    fn current(&self) -> Option<Lease> {
+        let (lease, rested_ns) = (self.lease.get()?, self.lull.rested_ns());
+        let new_ns = rested_ns - lease.rested_ns;
+        Some(Lease {
+            sent_ns: lease.sent_ns + new_ns,
+            acked_ns: lease.acked_ns + new_ns as i64,
+            rested_ns,
+            ..lease
+        })
+    }
+
     /// Returns the latest lease, even if it has expired.
     pub(super) fn lease(&self) -> Option<LeaseId> {
-        self.lease.get().map(|lease| lease.id)
+        self.current().map(|lease| lease.id)
     }
 
     /// Returns the current lease if it is still being renewed, or else requests a new one.
     pub(super) async fn open(self: &Rc<Self>, header: &Traced<()>) -> Result<LeaseId, NoReply> {
         let is_alive =
             |lease: &Lease| self.interval_ns.is_some() && self.next_action(lease) != LeaseAction::End;
-        if let Some(lease) = self.lease.get().filter(is_alive) {
+        if let Some(lease) = self.current().filter(is_alive) {
             return Ok(lease.id);
         }
         let replied = self.endpoints.call(header, Request::LeaseGrant { ttl_s: self.ttl_s }).await?;
@@ -102,7 +118,14 @@ impl Session {
             return Err(NoReply::TimedOut);
         };
         let (ttl_ns, acked_ns) = (Duration::from_secs(ttl_s).as_nanos() as i64, self.clock_ns());
-        self.lease.set(Some(Lease { id, ttl_ns, sent_ns, acked_ns, is_over: false }));
+        self.lease.set(Some(Lease {
+            id,
+            ttl_ns,
+            sent_ns,
+            acked_ns,
+            rested_ns: self.lull.rested_ns(),
+            is_over: false,
+        }));
         self.is_in_doubt.set(false);
         if self.interval_ns.is_some() {
             // These keepalives name no grant, because the lease outlives the current one.
@@ -113,7 +136,7 @@ impl Session {
 
     /// Returns the send time of the last acknowledged grant or keepalive.
     pub(super) fn sent_ns(&self) -> u64 {
-        self.lease.get().map_or(0, |lease| lease.sent_ns)
+        self.current().map_or(0, |lease| lease.sent_ns)
     }
 
     /// Records an indeterminate request. It could take effect during the next tenure, which must therefore
@@ -132,7 +155,7 @@ impl Session {
     /// Stops renewing the lease, so that it expires.
     pub(super) fn abandon(&self) {
         self.heartbeats.release();
-        self.lease.set(self.lease.get().map(|lease| Lease { is_over: true, ..lease }));
+        self.lease.set(self.current().map(|lease| Lease { is_over: true, ..lease }));
     }
 
     /// Reads the clock that schedules keepalives.
@@ -143,13 +166,13 @@ impl Session {
     /// Returns `true` if there is no lease or it has expired on the client's monotonic clock.
     pub(super) fn is_over(&self) -> bool {
         let is_over = |lease: Lease| self.node.monotonic_ns() >= lease.sent_ns + lease.ttl_ns as u64;
-        self.lease.get().is_none_or(is_over)
+        self.current().is_none_or(is_over)
     }
 
     /// Waits until the holder must send a keepalive, or until the library gives the lease up, so that the renewal
     /// fails. Returns `None` if it already has.
     pub(super) fn keep_alive_due(&self) -> Option<impl Future<Output = ()>> {
-        let live = || self.lease.get().filter(|lease| self.next_action(lease) != LeaseAction::End);
+        let live = || self.current().filter(|lease| self.next_action(lease) != LeaseAction::End);
         let deadline = async move {
             while let Some(Lease { acked_ns, ttl_ns, .. }) = live() {
                 self.node.idle(Duration::from_nanos((acked_ns + ttl_ns - self.clock_ns()) as u64)).await;
@@ -170,13 +193,13 @@ impl Session {
     }
 
     async fn keep_alive(self: Rc<Self>, id: LeaseId, header: Traced<()>) {
-        let lull = Lull::of(&self.node);
+        let lull = &self.lull;
         let next_action = || {
-            let Lease { acked_ns, ttl_ns, .. } = self.lease.get()?;
+            let Lease { acked_ns, ttl_ns, .. } = self.current().filter(|_| lull.resting_ns().is_none())?;
             let due_ns = acked_ns + self.interval_ns.map_or(ttl_ns, |interval_ns| interval_ns.min(ttl_ns));
             Some(Duration::from_nanos((due_ns - self.clock_ns()).max(0).unsigned_abs()))
         };
-        while let Some(lease) = self.lease.get().filter(|lease| lease.id == id) {
+        while let Some(lease) = self.current().filter(|lease| lease.id == id) {
             match self.next_action(&lease) {
                 LeaseAction::Nothing => {}
                 LeaseAction::Renew if self.heartbeats.delegate() => {}
@@ -189,7 +212,7 @@ impl Session {
             }
             // The library repeats a keepalive twice a second until the lease is over, which may be a day later.
             if let (Some(Lease { acked_ns, ttl_ns, .. }), Some(interval_ns)) =
-                (self.lease.get(), self.interval_ns)
+                (self.current(), self.interval_ns)
             {
                 let [overdue, left] =
                     [self.clock_ns() - acked_ns - interval_ns, acked_ns + ttl_ns - self.clock_ns()]
@@ -204,7 +227,7 @@ impl Session {
 
     /// Sends the library's keepalive for a holder. Returns its send time, or `None` if the lease no longer exists.
     pub(super) async fn renew(&self, header: &Traced<()>) -> Result<Option<u64>, NoReply> {
-        let Some(lease) = self.lease.get() else { return Ok(None) };
+        let Some(lease) = self.current() else { return Ok(None) };
         if self.next_action(&lease) == LeaseAction::End {
             self.end(lease.id);
             return Err(NoReply::Error(OVER));
@@ -218,7 +241,7 @@ impl Session {
         let is_alive = matches!(reply, Response::Lease { ttl_s: 1.., .. });
         if !is_alive {
             self.end(id);
-        } else if let Some(lease) = self.lease.get().filter(|lease| lease.id == id) {
+        } else if let Some(lease) = self.current().filter(|lease| lease.id == id) {
             let sent_ns = sent_ns.max(lease.sent_ns);
             self.lease.set(Some(Lease { sent_ns, acked_ns: self.clock_ns(), ..lease }));
         }
@@ -227,7 +250,7 @@ impl Session {
 
     /// Stops renewing lease `id`, if it is still the current one.
     fn end(&self, id: LeaseId) {
-        if let Some(lease) = self.lease.get().filter(|lease| lease.id == id) {
+        if let Some(lease) = self.current().filter(|lease| lease.id == id) {
             self.lease.set(Some(Lease { is_over: true, ..lease }));
         }
     }

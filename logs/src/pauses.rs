@@ -63,11 +63,11 @@ impl Pauses {
     pub fn read(sources: &[Source<'_>], unit: Option<Unit>) -> Result<Pauses> {
         let mut all =
             Pauses { durations_ns: Vec::new(), period_ns: Ok(0), formats: Vec::new(), warnings: Vec::new() };
-        let (mut uses_unit, mut lines_left) = (false, LINES_MAX);
+        check_length(sources)?;
+        let mut uses_unit = false;
         for source in sources {
             let named = |text: &str| format!("{}: {text}", source.name());
-            let (one, has_bare_numbers) =
-                read_file(source, unit, &mut lines_left).map_err(|error| error.map(named))?;
+            let (one, has_bare_numbers) = read_file(source, unit).map_err(|error| error.map(named))?;
             uses_unit |= has_bare_numbers;
             all.durations_ns.extend(one.durations_ns);
             all.period_ns = match (all.period_ns, one.period_ns) {
@@ -95,11 +95,34 @@ impl Pauses {
     }
 }
 
+/// Fails if the files have too many lines. Counting them takes a hundredth of the time of reading them.
+fn check_length(sources: &[Source<'_>]) -> Result<()> {
+    // A line ends with a line feed, a carriage return, or both.
+    let mut ends = [(b'\n', 0), (b'\r', 0)];
+    for source in sources {
+        let named = |error: Error| error.map(|cause| format!("{}: {cause}", source.name()));
+        let mut input = source.text().map_err(|error| named(error.into()))?;
+        while let bytes @ [_, ..] = input.fill_buf().map_err(|error| named(error.into()))? {
+            ends.iter_mut()
+                .for_each(|(end, count)| *count += memchr::memchr_iter(*end, bytes).count() as u64);
+            let length = bytes.len();
+            input.consume(length);
+            if ends.iter().any(|(_, count)| *count > LINES_MAX) {
+                let limit = grouped(LINES_MAX);
+                return Err(named(Error::new(format!(
+                    "the logs are limited to {limit} lines in all; pass a shorter period"
+                ))));
+            }
+        }
+    }
+    Ok(())
+}
+
 /// Returns the pauses of one file, and whether it is a list with bare numbers.
 ///
 /// The format is not known in advance, so each line is offered to the readers of all logs, and is also read as a row
 /// of a list until one of them recognises the file.
-fn read_file(source: &Source<'_>, unit: Option<Unit>, lines_left: &mut u64) -> Result<(Pauses, bool)> {
+fn read_file(source: &Source<'_>, unit: Option<Unit>) -> Result<(Pauses, bool)> {
     let (mut log, mut list) = (Log::default(), List::new(unit));
     let (mut java8, mut jvm, mut openj9) = (Java8::default(), Jvm::default(), OpenJ9::default());
     let (mut input, mut bytes) = (source.text()?, Vec::new());
@@ -112,10 +135,6 @@ fn read_file(source: &Source<'_>, unit: Option<Unit>, lines_left: &mut u64) -> R
         bytes.clear();
         for line in text.trim_end_matches(['\n', '\r']).split('\r') {
             log.line += 1;
-            *lines_left = lines_left.checked_sub(1).ok_or_else(|| {
-                let limit = grouped(LINES_MAX);
-                Error::new(format!("the logs are limited to {limit} lines in all; pass a shorter period"))
-            })?;
             // In Java 8, a safepoint may follow its collection on the same line, so `|` lets both readers see it.
             let is_read = java8.read(line, &mut log) | jvm.read(line, &mut log)
                 || openj9.read(line, &mut log)

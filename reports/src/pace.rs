@@ -26,9 +26,9 @@ const SHORT: Duration = Duration::from_secs(60);
 /// Batches over this duration also get hints for shortening them.
 const LONG: Duration = Duration::from_secs(600);
 /// Time of the first progress line when there is no progress bar.
-pub const FIRST_LINE: Duration = Duration::from_secs(2);
+const FIRST_LINE: Duration = Duration::from_secs(2);
 /// Interval between the later ones.
-pub const HEARTBEAT: Duration = Duration::from_secs(30);
+const HEARTBEAT: Duration = Duration::from_secs(30);
 
 /// The schedule of progress messages for a batch.
 #[derive(Clone, Debug)]
@@ -138,7 +138,8 @@ pub fn beside_bar(runs: u64, done: u64, elapsed: Duration) -> String {
 
 /// Formats the status of work that is counted in percent: `40 %, about 12 s left`.
 pub fn percent_done(percent: u64, elapsed: Duration) -> String {
-    let left = time_left(100, percent, elapsed).map(|left| format!(", about {left} left"));
+    let left =
+        time_left(100, percent, elapsed).filter(|_| percent < 100).map(|left| format!(", about {left} left"));
     format!("{percent} %{}", left.unwrap_or_default())
 }
 

@@ -60,7 +60,7 @@ pub const MAX_FAULTS: usize = 4;
 /// The systematic pass and the swarm take turns of this many trials, so that a short hunt includes both.
 const TURN: u64 = 32;
 
-/// The longest slow or lossy link in a cluster with long waits. No heartbeat is skipped while it lasts.
+/// The longest slow disk, or slow or lossy link, in a cluster with long waits. Each keeps the servers busy while it lasts.
 const FLAKY_MAX_NS: i64 = 120_000_000_000;
 
 /// The subject and fault model of a hunt.
@@ -140,7 +140,7 @@ pub struct Hunt {
     scripted: Vec<HuntTrial>,
     /// The limit on the duration of a fault in the network, if any.
     partition_max_ns: Option<i64>,
-    /// The limit on the time for which a link is slow or loses packets, if any.
+    /// The limit on the time for which a disk or a link is slow, or a link loses packets, if any.
     flaky_max_ns: Option<i64>,
     /// The number of runs that fit in memory together.
     threads_max: usize,
@@ -229,7 +229,7 @@ impl Hunt {
         self.placements().len() as u64
     }
 
-    /// Returns the trial with this number, with its network faults shortened to the hunt's limits.
+    /// Returns the trial with this number, with its faults shortened to the hunt's limits.
     fn trial(&self, number: u64) -> HuntTrial {
         let mut trial = match self.placement(number) {
             Some(index) => self.placements()[index as usize].clone(),
@@ -238,13 +238,19 @@ impl Hunt {
         for Fault { kind, duration_ns, .. } in &mut trial.faults {
             let is_flaky = matches!(
                 kind,
-                FaultKind::SlowLink { .. } | FaultKind::LosePackets { .. } | FaultKind::ReorderPackets { .. }
+                FaultKind::SlowLink { .. }
+                    | FaultKind::LosePackets { .. }
+                    | FaultKind::ReorderPackets { .. }
+                    | FaultKind::SlowDisk { .. }
             );
             let limits = [
                 self.partition_max_ns.filter(|_| kinds::is_in_network(kind)),
                 self.flaky_max_ns.filter(|_| is_flaky),
             ];
             *duration_ns = duration_ns.map(|ns| limits.into_iter().flatten().fold(ns, i64::min));
+            if let (FaultKind::SlowDisk { by_ns }, Some(max_ns)) = (kind, self.flaky_max_ns) {
+                *by_ns = max_ns.min(*by_ns);
+            }
         }
         trial
     }
@@ -252,8 +258,11 @@ impl Hunt {
     fn settings(&self) -> Settings {
         let Row { lock, fence, workload } = self.row();
         let scripted = self.scripted.iter().take(1).flat_map(|trial| &trial.faults);
-        let long = [("network faults", self.partition_max_ns), ("slow or lossy links", self.flaky_max_ns)]
-            .map(|(faults, ns)| Some(format!("{faults} of more than {}", written_duration(ns?))));
+        let long = [
+            ("network faults", self.partition_max_ns),
+            ("slow disks and slow or lossy links", self.flaky_max_ns),
+        ]
+        .map(|(faults, ns)| Some(format!("{faults} of more than {}", written_duration(ns?))));
         Settings {
             lock: lock.name.to_owned(),
             fence: fence_name(fence).to_owned(),

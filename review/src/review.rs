@@ -136,7 +136,7 @@ impl Review {
         design: &Design,
         advisor: Advisor,
         options: &Options,
-        progress: &dyn Fn(Step<'_>),
+        progress: &(dyn Fn(Step<'_>) + Sync),
     ) -> Result<Review, ReviewError> {
         let review = Review::until_stopped(Stage::Whole, design, &[], advisor, options, progress)?;
         if review.is_interrupted { Err(ReviewError::Interrupted) } else { Ok(review) }
@@ -150,10 +150,11 @@ impl Review {
         earlier: &[Review],
         advisor: Advisor,
         options: &Options,
-        progress: &dyn Fn(Step<'_>),
+        progress: &(dyn Fn(Step<'_>) + Sync),
     ) -> Result<Review, ReviewError> {
         progress(Step { design, share: 0.0 });
-        let mut review = Review::begin(design, earlier, options)?;
+        let mut review =
+            Review::begin(design, earlier, options, &|share| progress(Step { design, share: 0.15 * share }))?;
         match review.complete(stage, advisor, options, progress) {
             // Clean results mean little until the searches have tried to refute them.
             Err(ReviewError::Interrupted) if review.original.needs_fix() => {
@@ -177,14 +178,20 @@ impl Review {
 
     /// Runs only the first stage of a review: the scripted tests. A clean result is not yet a pass.
     pub fn scripted(design: &Design, options: &Options) -> Result<Review, ReviewError> {
-        Review::begin(design, &[], options)
+        Review::begin(design, &[], options, &|_| {})
     }
 
-    fn begin(design: &Design, earlier: &[Review], options: &Options) -> Result<Review, ReviewError> {
+    fn begin(
+        design: &Design,
+        earlier: &[Review],
+        options: &Options,
+        progress: &(dyn Fn(f64) + Sync),
+    ) -> Result<Review, ReviewError> {
         let storage = StorageReview::of(design, earlier, options)?;
         let fixed = storage.as_ref().and_then(|storage| storage.fix.as_ref());
         let on_fixed_storage = fixed.map(|fix| design.on_fixed_storage(&fix.assessment.design));
-        let original = Assessment::of_headlines(on_fixed_storage.as_ref().unwrap_or(design), true, options)?;
+        let original =
+            Assessment::with_progress(on_fixed_storage.as_ref().unwrap_or(design), true, options, progress)?;
         let (rejected, alternatives, events, decisive_timers) = Default::default();
         Ok(Review {
             original,
@@ -204,7 +211,7 @@ impl Review {
         stage: Stage,
         advisor: Advisor,
         options: &Options,
-        progress: &dyn Fn(Step<'_>),
+        progress: &(dyn Fn(Step<'_>) + Sync),
     ) -> Result<(), ReviewError> {
         progress(Step { design: &self.original.design, share: 0.15 });
         self.original.search_stalls(options)?;

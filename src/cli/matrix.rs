@@ -13,6 +13,7 @@ use fencepost_scenarios::design::contract::Contract;
 use fencepost_scenarios::experiment::SEEDS;
 
 use super::output::{Flag, NO_INPUTS, Outputs};
+use super::review::left_out;
 use super::screen::Screen;
 use super::{interrupt, program, values};
 
@@ -81,7 +82,10 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
     let flags = review::ranked(&reviews)[0].original.design.flags();
     let next = ("Review a design, and add your own settings", format!("{} review {flags}", programs[0]));
     Ok(outputs
-        .finish(exit, screen, |screen| text::overview(&summary, next, screen.width, screen.colour))
+        .finish(exit, screen, |screen| {
+            left_out(reviews.len(), designs.len())
+                + &text::overview(&summary, next, screen.width, screen.colour)
+        })
         .code())
 }
 

@@ -190,7 +190,20 @@ pub(super) fn run(arguments: &Arguments, threads: usize, screen: &mut Screen) ->
         outputs.note(format!("For code to paste, add {storage}--report FILE. For evidence, add --verbose."));
     }
     let text = if arguments.verbose { text::verbose } else { text::text };
-    Ok(outputs.finish(exit, screen, |screen| text(&summary, screen.width, screen.colour)).code())
+    Ok(outputs
+        .finish(exit, screen, |screen| {
+            left_out(reviews.len(), designs.len()) + &text(&summary, screen.width, screen.colour)
+        })
+        .code())
+}
+
+/// Opens a comparison that lacks some of its designs, whose conclusion may therefore be wrong.
+pub(super) fn left_out(reviewed: usize, all: usize) -> String {
+    if reviewed < all {
+        format!("INTERRUPTED: what follows covers only {reviewed} of {all} designs.\n\n")
+    } else {
+        String::new()
+    }
 }
 
 /// Writes the files of `--save` for this number of designs. The first is a design file, which its failures follow.

@@ -206,7 +206,10 @@ fn an_interrupted_hunt_keeps_its_findings_and_resumes() {
     let [mut whole, mut partial] = [(); 2].map(|()| hunt.start(budget, Shard::WHOLE));
     let options = Options { threads: 1, stop: Some(&STOP), ..Options::default() };
     hunt.run(&mut whole, &options, &mut |_| {}).unwrap();
-    hunt.run(&mut partial, &options, &mut |_| STOP.store(true, Ordering::Relaxed)).unwrap();
+    hunt.run(&mut partial, &options, &mut |report| {
+        STOP.store(!report.findings.is_empty(), Ordering::Relaxed)
+    })
+    .unwrap();
     assert!(partial.exit().code() == 130 && partial.coverage.trials < 100);
     partial.findings[0].counterexample.parse("partial.toml").unwrap();
     let mut resumed = hunt.resume(Report::parse(&partial.text()).unwrap(), budget, Shard::WHOLE).unwrap();

@@ -121,6 +121,10 @@ impl Settings {
         self.set.insert(setting.name, (lowest, highest));
     }
 
+    pub(crate) fn is_default(&self, setting: &Setting) -> bool {
+        self.set.get(setting.name).is_none_or(|range| *range == setting.default)
+    }
+
     /// Selects an option of a choice setting.
     ///
     /// # Panics

@@ -21,8 +21,6 @@ use futures_util::future::select;
 
 use crate::base::setting::Setting;
 use crate::base::signal::Signal;
-use crate::catalogue;
-use crate::client::profile::ExpiryClock;
 use crate::harness::config::RunConfig;
 
 pub(crate) use waiters::Poll;
@@ -59,7 +57,6 @@ pub(super) struct State {
     /// The time at which skipping begins, or `None` if it never does. Each event before that time postpones it.
     enabled_from_ns: Cell<Option<u64>>,
     occupancy: waiters::Occupancy,
-    has_wrong_clocks: Cell<bool>,
     unaided_recovery: Cell<Duration>,
     next_event: Signal,
     /// The time that failure detectors need to deal with a fault, or `None` if heartbeats never stop.
@@ -114,22 +111,11 @@ impl Lull {
         };
         self.state.enabled_from_ns.set(Some(enabled_from_ns));
         self.stay_until(enabled_from_ns + AFTERMATH_NS);
-        // The code of another lock may let a waiter in while the history shows a holder.
-        let is_known = catalogue::is_built_in(config.lock.family) && !config.is_timed_by_waiters();
+        let needs_polls = waiters::needs_polls(config);
         let refusals = if config.clients > CROWD { 0 } else { REFUSALS };
-        self.state.occupancy.refusals_left.set(is_known.then_some(refusals));
+        self.state.occupancy.refusals_left.set((!needs_polls).then_some(refusals));
+        self.state.occupancy.clients.set(config.clients);
         self.state.unaided_recovery.set(config.time_with_dead_primary() + RETRANSMISSION_INTERVAL_MAX);
-        self.state.has_wrong_clocks.set(config.has_wrong_clocks());
-        if config.expiry_clock() == ExpiryClock::Client {
-            self.rely_on_client_clocks();
-        }
-    }
-
-    /// Keeps the waiters awake if a wrong clock can let one take the lock before its tenure ends.
-    pub(crate) fn rely_on_client_clocks(&self) {
-        if self.state.has_wrong_clocks.get() {
-            self.state.occupancy.refusals_left.set(None);
-        }
     }
 
     fn is_enabled(&self) -> bool {
@@ -297,11 +283,9 @@ impl Lull {
 /// its client and its server time it.
 impl Lull {
     /// Lets sessions with this TTL rest. Their clients and servers must subtract [`rested_ns`](Self::rested_ns).
-    pub(crate) fn rest_sessions_of(&self, ttl: Duration) {
+    pub(crate) fn rest_sessions_of(&self, ttl: Duration, config: &RunConfig) {
         // A rest is measured in true time.
-        if !self.state.has_wrong_clocks.get() {
-            self.state.rest_after_ns.set(Some(3 * ttl.as_nanos() as u64));
-        }
+        self.state.rest_after_ns.set((!config.has_wrong_clocks()).then_some(3 * ttl.as_nanos() as u64));
     }
 
     /// Returns the length of the current rest, or `None` if sessions are not resting.

@@ -61,7 +61,6 @@ impl Tenures {
     /// Like [`new`](Self::new), for deadlines that only clients set and compare. The server's clock has no bearing
     /// on these, so they pass in true time.
     pub(crate) fn in_true_time(recorder: &Rc<Recorder>) -> Rc<Self> {
-        recorder.lull.rely_on_client_clocks();
         Tenures::with_observer(recorder.clone(), recorder, true)
     }
 

@@ -205,7 +205,7 @@ impl Service for Etcd {
         let cluster = Cluster::start(world, recorder, config, &plan, move |node, member, registry| {
             Server::new(node, member, version, registry)
         });
-        recorder.lull.rest_sessions_of(granted_ttl(config.lease));
+        recorder.lull.rest_sessions_of(granted_ttl(config.lease), config);
         Etcd { cluster, version }
     }
 

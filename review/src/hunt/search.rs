@@ -1,7 +1,7 @@
 //! Runs the trials of a hunt on all cores, and adds them to its report in order.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use fencepost_checker::Digest;
 use fencepost_scenarios::definition::fault::kinds;
@@ -16,8 +16,9 @@ use super::{Budget, Coverage, Finding, Hunt, HuntError, Report, TURN};
 use crate::hunt::result::{Origin, SCHEMA};
 use crate::shard::Shard;
 
-/// The number of trials per thread between two calls of the progress callback.
+/// The most trials per thread between two calls of the progress callback. Batches grow to that while they are quick.
 const BATCH: usize = 64;
+const QUICK: Duration = Duration::from_millis(500);
 
 impl Hunt {
     /// Returns the report of a search that has not yet begun.
@@ -108,11 +109,13 @@ impl Hunt {
         };
         let (started, shard) = (Instant::now(), report.shard);
         let has_time = || started.elapsed().as_millis() < u128::from(allowed_ms);
+        let mut batch = 1;
         while let Some(next) = report.next_trial.filter(|next| *next < end) {
             let following = |number: &u64| Some(shard.next_from(number.checked_add(1)?));
             let own = std::iter::successors(Some(shard.next_from(next)), following)
                 .take_while(|number| *number < end);
-            let numbers: Vec<u64> = own.take(BATCH * pool.current_num_threads()).collect();
+            let numbers: Vec<u64> = own.take(batch * pool.current_num_threads()).collect();
+            let begun = Instant::now();
             let explored =
                 in_order(pool, &numbers, |number| has_time().then(|| self.explore(*number, stop))?);
             // `explored` has no gaps: results after a cancelled trial are discarded. `next_trial` alone is
@@ -126,6 +129,7 @@ impl Hunt {
             if numbers.is_empty() {
                 report.next_trial = Some(end);
             }
+            batch = if begun.elapsed() < QUICK { BATCH.min(2 * batch) } else { batch };
             progress(report);
         }
         true

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use fencepost_checker::history::Lock;
+use fencepost_input::distinct::distinct;
 use fencepost_input::quantity::{DURATION_MAX, SECOND, Span, nanos, written_duration};
 use fencepost_models::base::setting::{Setting, SettingKind};
 use fencepost_models::client::lock::DataPlacement;
@@ -38,6 +39,9 @@ pub(super) const DELAYS_PER_WAIT: i64 = 33;
 
 /// The jobs of all clients together in a run that only plans faults. Later ones take the same paths.
 const PLANNED_JOBS: u32 = 30;
+
+/// The most jobs per client with which a search varies their length and the number of clients.
+const VARIED_JOBS_MAX: i64 = 200;
 
 /// The name of the parameter that limits the simulated time of a run.
 pub(super) const LIMIT: &str = "limit";
@@ -107,6 +111,10 @@ impl Space {
             timers_ns: Vec::new(),
             ignored_timers: Vec::new(),
         };
+        // Longer jobs or more clients would multiply a load that is already large.
+        if fixed(Knob::Jobs.name()).is_some_and(|jobs| jobs.span.high > VARIED_JOBS_MAX) {
+            space.fixed = distinct(space.fixed.iter().copied().chain([Knob::Work, Knob::Clients]));
+        }
         space.collect_timers();
         if property.includes(Property::Liveness) {
             // The search reports a panic when it meets it.

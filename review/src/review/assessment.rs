@@ -4,6 +4,8 @@
 //! The scripted tests are a run without a fault, called *at rest*, and the *headline* faults: a pause, a clock step, a
 //! failover and a power loss. `search` and `liveness` add the results of their searches to the same [`Assessment`].
 
+use std::sync::atomic::{AtomicU32, Ordering};
+
 use fencepost_checker::analysis::Promise;
 use fencepost_models::catalogue;
 use fencepost_reports::exit::Exit;
@@ -27,7 +29,7 @@ use fencepost_sim::fault::FaultKind;
 
 use super::failover::run_forms;
 use super::partition::Partitions;
-use super::runs::{finished, run_seeds};
+use super::runs::{finished, run_counting, run_seeds};
 use super::stopped_holder::mid_operation;
 use super::{Condition, Costs, Defect, Failure, FaultTest, Outcome, ReviewError, Witness};
 use crate::hunt::{Budget, Counterexample, Hunt, Property, Report};
@@ -120,9 +122,21 @@ impl Assessment {
         is_given: bool,
         options: &Options,
     ) -> Result<Assessment, ReviewError> {
+        Assessment::with_progress(design, is_given, options, &|_| {})
+    }
+
+    /// Runs the tests like [`of_headlines`](Self::of_headlines). `progress` receives the share of the runs without a fault
+    /// that are done, which take most of the time under a large load.
+    pub(super) fn with_progress(
+        design: &Design,
+        is_given: bool,
+        options: &Options,
+        progress: &(dyn Fn(f64) + Sync),
+    ) -> Result<Assessment, ReviewError> {
         let (prepared, probe) = (hunt_of(design, Property::Data)?, Probe::new(design, options.stop)?);
         let takeover = probe.outage(&PAUSE)?;
-        let mut assessment = Assessment::scripted(design, &probe, takeover, design.seeds, prepared, options)?;
+        let mut assessment =
+            Assessment::scripted(design, &probe, takeover, design.seeds, prepared, options, progress)?;
         assessment.stop_holder(&probe)?;
         let goes_on = |assessment: &Assessment| {
             is_given || design.accepts_repeats() || !assessment.evidence().corrupts_data()
@@ -144,7 +158,8 @@ impl Assessment {
             // The probe has already stopped the holder in jobs of every length.
             let has_other_timers = ends::ranges(design).any(|range| range.name != ends::WORK);
             let takeover = if has_other_timers { probe.outage(&PAUSE)? } else { takeover };
-            let mut other = Assessment::scripted(&end, &probe, takeover, ends::SEEDS, prepared, options)?;
+            let mut other =
+                Assessment::scripted(&end, &probe, takeover, ends::SEEDS, prepared, options, &|_| {})?;
             if has_other_timers {
                 other.stop_holder(&probe)?;
             }
@@ -195,9 +210,13 @@ impl Assessment {
         seeds: u64,
         prepared: Hunt,
         options: &Options,
+        progress: &(dyn Fn(f64) + Sync),
     ) -> Result<Assessment, ReviewError> {
         let run = |scenario| run_seeds(design, scenario, seeds, &prepared, options);
-        let baseline = run(scaled(Test::Calm, design, probe, takeover)?)?;
+        let done = AtomicU32::new(1);
+        let tick = || progress(f64::from(done.fetch_add(1, Ordering::Relaxed)) / seeds as f64);
+        let calm = scaled(Test::Calm, design, probe, takeover)?;
+        let baseline = run_counting(design, calm, seeds, &prepared, options, &tick)?;
         let mut faults = Vec::new();
         for name in Test::FAULTS {
             let mut experiment = scaled(name, design, probe, takeover)?;

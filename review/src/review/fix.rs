@@ -43,7 +43,7 @@ impl Review {
         stage: Stage,
         advisor: Advisor,
         options: &Options,
-        progress: &dyn Fn(Step<'_>),
+        progress: &(dyn Fn(Step<'_>) + Sync),
     ) -> Result<(), ReviewError> {
         // The number of candidates is not known in advance, so each counts as a quarter of the work that remains.
         let mut left = 0.9;

@@ -13,13 +13,25 @@ use crate::hunt::{Hunt, Property, Report, Request};
 /// Runs one scripted test in `seeds` seeds. `hunt` only names the cause and the blame of the first harmed run.
 pub(super) fn run_seeds(
     design: &Design,
-    Experiment { test, scenario, lacks_replica }: Experiment,
+    experiment: Experiment,
     seeds: u64,
     hunt: &Hunt,
     options: &Options,
 ) -> Result<FaultTest, ReviewError> {
+    run_counting(design, experiment, seeds, hunt, options, &|| {})
+}
+
+/// Runs a test like [`run_seeds`], and calls `tick` after each run.
+pub(super) fn run_counting(
+    design: &Design,
+    Experiment { test, scenario, lacks_replica }: Experiment,
+    seeds: u64,
+    hunt: &Hunt,
+    options: &Options,
+    tick: &(dyn Fn() + Sync),
+) -> Result<FaultTest, ReviewError> {
     let selection = Selection { rows: vec![(design.row(), seeds)], first_seed: 0 };
-    let mut results = run_scenario(&scenario, &selection, options, &|| {})?;
+    let mut results = run_scenario(&scenario, &selection, options, tick)?;
     let result = results.rows.pop().filter(|_| !results.interrupted).ok_or(ReviewError::Interrupted)?;
     let failing = result.first_harmed_seed().map(|seed| scenario.run_config(design.row(), seed));
     let violation =

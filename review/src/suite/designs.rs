@@ -69,7 +69,12 @@ impl Part {
 
 impl DesignEntry {
     /// Reviews the design. An error goes into the outcome, so that the other files can run.
-    pub fn review(self, advisor: Advisor, options: &Options, progress: &dyn Fn(Step<'_>)) -> DesignOutcome {
+    pub fn review(
+        self,
+        advisor: Advisor,
+        options: &Options,
+        progress: &(dyn Fn(Step<'_>) + Sync),
+    ) -> DesignOutcome {
         let started = Instant::now();
         let review = self.design.map_err(|error| (Exit::BadInput, error.to_string())).and_then(|design| {
             Review::run(&design, advisor, options, progress)

@@ -57,8 +57,9 @@ impl Design {
 
     /// States the part of the team's load that the scripted tests leave out, if any.
     pub fn untested_load(&self) -> Option<String> {
-        let clients = (self.clients() > FAULT_CLIENTS)
-            .then(|| format!("A fault with more than {FAULT_CLIENTS} clients."));
+        let clients = (self.clients() > FAULT_CLIENTS).then(|| {
+            format!("A fault with more than {FAULT_CLIENTS} clients, or {SEARCH_CLIENTS} in the search.")
+        });
         let jobs = (self.sets("jobs") && self.calm_jobs() < self.jobs())
             .then(|| format!("More than {} jobs per client.", self.calm_jobs()));
         clients.into_iter().chain(jobs).reduce(|clients, jobs| format!("{clients} {jobs}"))

@@ -134,8 +134,9 @@ impl RunError {
     }
 }
 
-/// The most jobs of all clients, in all runs that are in memory at once. Each takes up to 13 kB.
-const JOBS_MAX: u64 = 120_000;
+/// The most jobs of all clients, in all runs that are in memory at once. Each takes 8 to 15 kB, and twice that while its
+/// history grows.
+const JOBS_MAX: u64 = 60_000;
 
 /// The approximate number of runs per thread between merges. Unmerged results fragment the heap, which slows the runs
 /// down, whereas each merge leaves the threads idle for about one run.

@@ -96,9 +96,8 @@ pub fn short_replay(program: &Program, scenario: &Scenario, row: Row, seed: u64)
     format!("{program} replay {name} --seed {seed} {lock}{}{}", overrides(scenario), from_stdin(scenario))
 }
 
-/// Returns the command that runs the rows and seeds of `results` again and writes an HTML report. It has a flag
-/// only where they differ from the scenario's own.
-pub fn report(program: &Program, scenario: &Scenario, results: &Results) -> String {
+/// Returns the flags that select the rows and seeds of `results`, where they differ from the scenario's own.
+pub(crate) fn selecting(scenario: &Scenario, results: &Results) -> String {
     let ran: Vec<Row> = results.rows.iter().map(|result| result.row).collect();
     let locks = distinct(ran.iter().map(|row| row.lock));
     let workloads = distinct(ran.iter().map(|row| row.workload));
@@ -117,6 +116,11 @@ pub fn report(program: &Program, scenario: &Scenario, results: &Results) -> Stri
     } else if results.rows.iter().any(|result| result.seeds != scenario.seeds.of(result.row.lock)) {
         flags += &format!(" --seeds {}", results.seeds());
     }
+    flags
+}
+
+/// Returns the command that runs a scenario with these flags and writes an HTML report.
+pub(crate) fn report(program: &Program, scenario: &Scenario, flags: &str) -> String {
     let (name, overrides) = (quoted(&scenario.argument), overrides(scenario));
     format!("{program} scenario {name}{flags}{overrides} --report report.html{}", from_stdin(scenario))
 }

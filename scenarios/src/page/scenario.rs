@@ -13,6 +13,7 @@ use super::pair::Simulation;
 use crate::RowResult;
 use crate::example::shrink::Case;
 use crate::output::command_line;
+use crate::screen::brief::report_command;
 use crate::screen::conclusion::decision::Decision;
 use crate::screen::conclusion::takeaways;
 use crate::screen::conclusion::{CleanNote, clean_notes, inconclusive, standing, warnings};
@@ -134,7 +135,7 @@ fn appendix(
     let mut about = summary::about(scenario, results);
     about.push(Block::Command(match scenario.measurement() {
         Some(_) => command_line::scenario(program, scenario),
-        None => command_line::report(program, scenario, results),
+        None => report_command(program, scenario, results),
     }));
     let mut blocks = vec![Block::details("The scenario", "", about)];
     for locks in workloads.iter().skip(1) {

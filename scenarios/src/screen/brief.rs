@@ -48,6 +48,20 @@ pub struct Brief<'a> {
     example: Option<Example>,
 }
 
+/// Returns the command that runs the rows and seeds of `results` again and writes an HTML report.
+pub(crate) fn report_command(program: &Program, scenario: &Scenario, results: &Results) -> String {
+    let shown = Brief::selection(scenario, &RowFilter::default(), &Selection::all(scenario));
+    let is_shown = results.first_seed == 0
+        && results.rows.iter().map(|result| (result.row, result.seeds)).eq(shown.rows);
+    let flags = match Lineup::of(scenario) {
+        Some(_) if is_shown => String::new(),
+        // A headline scenario would otherwise run only the rows and seeds of its screen.
+        Some(_) => command_line::selecting(scenario, results) + " --all",
+        None => command_line::selecting(scenario, results),
+    };
+    command_line::report(program, scenario, &flags)
+}
+
 impl<'a> Brief<'a> {
     /// Returns the runs that the screen needs. A headline scenario has many more, which it shows only if they are
     /// named.

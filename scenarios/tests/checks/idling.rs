@@ -203,13 +203,20 @@ fn a_usual_run_is_simulated_in_full() {
     }
 }
 
-/// A client whose clock is ahead takes the lock while the history still shows its holder.
 #[test]
-fn waiters_stay_awake_if_their_own_clocks_end_the_lease() {
-    for lock in ["redis-getset", "shedlock-jdbc"] {
+fn waiters_stay_awake_if_their_polls_matter() {
+    for (lock, setting) in [
+        // A client whose clock is ahead takes the lock while the history still shows its holder.
+        ("redis-getset", "clock_offset=0s..2s"),
+        ("shedlock-jdbc", "clock_offset=0s..2s"),
+        // Each poll keeps the lock from eviction, or its own connection from a timeout, or wakes the WAL writer.
+        ("postgres-lease", "postgres_synchronous_commit=off"),
+        ("redis", "redis_memory=allkeys-lru redis_turnover=1s"),
+        ("shedlock-jdbc-db-time@mysql", "mysql_wait_timeout=2s"),
+    ] {
         let [all, auto] = ["all", "auto"]
-            .map(|idling| means(lock, &format!("clients=10 jobs=1 clock_offset=0s..2s idling={idling}"), 1));
-        assert_eq!(all, auto, "{lock}");
+            .map(|idling| means(lock, &format!("clients=10 jobs=1 {setting} idling={idling}"), 1));
+        assert_eq!(all, auto, "{lock} {setting}");
     }
 }
 

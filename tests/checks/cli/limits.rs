@@ -6,7 +6,7 @@ use crate::support::{fencepost, refused, scratch};
 
 #[test]
 fn a_run_with_too_many_jobs_is_refused() {
-    let advice = ["more than 120,000 jobs in one run", "set jobs=40000 or less"];
+    let advice = ["more than 60,000 jobs in one run", "set jobs=20000 or less"];
     for command in [
         &["scenario", "gc-pause"][..],
         &["scenario", "gc-pause", "--vary", "lease=5s,10s"],
@@ -14,17 +14,21 @@ fn a_run_with_too_many_jobs_is_refused() {
         &["hunt", "--lock", "redis"],
         &["teach", "2"],
     ] {
-        refused(&[command, &["--set", "clients=3", "--set", "jobs=40001"]].concat(), &advice);
+        refused(&[command, &["--set", "clients=3", "--set", "jobs=20001"]].concat(), &advice);
     }
 }
 
+#[cfg(target_os = "linux")]
 #[test]
-fn a_run_at_the_limit_of_jobs_finishes() {
-    let row =
-        ["scenario", "calm", "--lock", "none", "--fence", "off", "--workload", "ledger", "--seed", "0", "-q"];
-    // The time limit ends the run early. It has been accepted, and has planned all of its jobs.
-    let ran = fencepost(&[&row[..], &["--set", "jobs=40000", "--set", "limit=1min"]].concat());
-    assert!(ran.code != 2 && ran.stdout.contains("calm"), "{}{}", ran.stdout, ran.stderr);
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_the_most_jobs_fit_in_2_gb() {
+    // Redlock has the longest histories.
+    let run = "scenario calm --lock redlock --fence off --workload ledger --seeds 2 --set jobs=20000";
+    let line = format!("ulimit -v 2000000 && exec \"$0\" {run} --require jobs_unfinished=0");
+    let mut shell = std::process::Command::new("sh");
+    let ran =
+        crate::support::Ran::of(shell.args(["-c", &line, env!("CARGO_BIN_EXE_fencepost")]).output().unwrap());
+    assert_eq!(ran.code, 0, "{}{}", ran.stdout, ran.stderr);
 }
 
 #[test]
@@ -45,6 +49,8 @@ fn files_beyond_a_limit_are_refused() {
     let line = dir.join("line.log");
     fs::write(&line, "12ms\n".to_owned() + &"1".repeat(5 << 20)).unwrap();
     refused(&[&review[..], &[line.to_str().unwrap()]].concat(), &["line.log", "4 MiB"]);
+    fs::write(&line, "\n".repeat(10_000_001)).unwrap();
+    refused(&[&review[..], &[line.to_str().unwrap()]].concat(), &["limited to 10,000,000 lines"]);
     fs::remove_dir_all(dir).unwrap();
 }
 
@@ -56,5 +62,8 @@ fn slow_a_review_of_the_largest_load_says_what_it_leaves_out() {
     let ran = fencepost(&design);
     let text = Vec::from_iter(ran.stdout.split_whitespace()).join(" ");
     assert_eq!(ran.code, 0, "{text}");
-    assert!(text.contains("A fault with more than 32 clients. More than 20 jobs per client."), "{text}");
+    assert!(
+        text.contains("A fault with more than 32 clients, or 5 in the search. More than 20 jobs per client."),
+        "{text}"
+    );
 }

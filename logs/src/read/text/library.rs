@@ -37,9 +37,11 @@ pub(crate) enum Library {
     Redis,
 }
 
-/// The known messages: the library, the text before the lock's name in lower case, the text that must follow
-/// the name, and the meaning. The first that matches applies, so `already locked '` precedes `locked '`.
-const MESSAGES: &[(Library, &str, &str, Step)] = &[
+/// The library of a message, the text before the lock's name, the text that must follow the name, and the meaning.
+type Wording = (Library, &'static str, &'static str, Step);
+
+/// The known messages. The first that matches applies, so `already locked '` precedes `locked '`.
+const MESSAGES: &[Wording] = &[
     (Library::ClientGo, "attempting to acquire leader lease", "", Step::Start),
     (Library::ClientGo, "successfully acquired lease", "", Step::Acquire),
     (Library::ClientGo, "successfully renewed lease", "", Step::Renew),
@@ -92,7 +94,7 @@ impl<'l> Message<'l> {
     /// Finds the first known message that a text contains, in any letter case.
     fn find(text: &'l str) -> Option<Self> {
         // One search for all messages, because every line of a log is tried several times.
-        static KNOWN: LazyLock<(Vec<(Library, &str, &str, Step)>, AhoCorasick)> = LazyLock::new(|| {
+        static KNOWN: LazyLock<(Vec<Wording>, AhoCorasick)> = LazyLock::new(|| {
             let aftermaths = AFTERMATHS.iter().map(|text| (Library::ClientGo, *text, "", Step::Aftermath));
             let stops = STOPS.iter().map(|text| (Library::ClientGo, *text, "", Step::Stop));
             let all = Vec::from_iter(MESSAGES.iter().copied().chain(aftermaths).chain(stops));

@@ -15,21 +15,46 @@ use futures_util::future::select;
 
 use super::{AFTERMATH_NS, Lull};
 use crate::base::signal::Signal;
+use crate::catalogue;
+use crate::client::profile::ExpiryClock;
+use crate::harness::config::RunConfig;
 
 /// The polls per lease that remain in a quiet run, for a change without an event, such as an expiry on a client's wrong clock.
 const POLLS_PER_LEASE: u32 = 20;
 /// The longest time for which a long poll is put off.
 const LONGEST_REST: Duration = Duration::from_secs(3600);
+/// The longest time for which a waiter sleeps on a held lock, which keeps sums of times within 64 bits.
+const LONGEST_SLEEP: Duration = Duration::from_secs(7 * 86_400);
 /// The delays that are drawn to place a waiter's next poll. Earlier ones count as average, and no longer affect its phase.
 const DRAWN_DELAYS: u32 = 6;
 /// A request that keeps failing is repeated after this fraction of the time for which it has failed.
 const FAILURE_DIVISOR: u32 = 8;
+
+/// Returns `true` if a run could change because its waiters sleep while the history shows a holder.
+pub(super) fn needs_polls(config: &RunConfig) -> bool {
+    let may_take_over = match config.expiry_clock() {
+        ExpiryClock::Server => false,
+        ExpiryClock::Client => config.has_wrong_clocks(),
+        ExpiryClock::Waiter => true,
+    };
+    // A poll of a database is a transaction, which can hasten a delayed flush or put off an idle timeout.
+    let is_tuned_database = config.profile().idle_setting.is_some()
+        && !config.lock.family.settings.iter().all(|setting| config.settings.is_default(setting));
+    // Another lock's code may do anything in a poll, and a mistake may leave a transaction open until the next one.
+    may_take_over
+        || is_tuned_database
+        || !catalogue::is_built_in(config.lock.family)
+        || config.mistake().is_some()
+}
 
 /// What the recorded events show about the holder of the lock.
 #[derive(Debug, Default)]
 pub(super) struct Occupancy {
     /// The refusals that are simulated before waiters may sleep, or `None` if they never may.
     pub(super) refusals_left: Cell<Option<u32>>,
+    pub(super) clients: Cell<u32>,
+    /// Whether a refused poll has an effect on the servers, so that not even a quiet run skips one.
+    keeps_polls: Cell<bool>,
     holder: Cell<Option<(Hold, Option<OpId>)>>,
     /// The lock of the latest grant, and the server of the latest grant or end.
     place: Cell<Option<(LockId, NodeId)>>,
@@ -86,6 +111,12 @@ pub(crate) struct Poll {
 }
 
 impl Lull {
+    /// Simulates every poll from now on.
+    pub(crate) fn keep_polls(&self) {
+        self.state.occupancy.keeps_polls.set(true);
+        self.state.occupancy.refusals_left.set(None);
+    }
+
     /// Notes the state of the run as an operation sends a poll.
     pub(crate) fn poll(&self, op: OpId) -> Poll {
         Poll { op, sent_ns: self.probe.now_ns(), disturbances: self.state.occupancy.disturbances.get() }
@@ -103,8 +134,8 @@ impl Lull {
     /// Sleeps through the polls that an occupied lock would refuse like `refused`, which took `took`. The next poll is
     /// due on entry and on return. Returns the number of those that were skipped.
     ///
-    /// The client keeps its rhythm, so it has the same chance to be first after a release. Two polls per lease remain,
-    /// because those of a flawed client can extend the holder's lease.
+    /// The client keeps its rhythm, so it has the same chance to be first after a release. Among all waiters, a few
+    /// polls per lease remain, for a change without an event.
     pub(crate) async fn skip_while_occupied(
         &self,
         node: &Node,
@@ -120,7 +151,9 @@ impl Lull {
                 && state.flaky_nodes.borrow().is_empty()
         };
         let mean = took + (*delay.start() + *delay.end()) / 2;
-        let (end_ns, mut skipped) = (node.monotonic_ns() + lease.as_nanos() as u64 / 2, 0_u32);
+        let longest = lease.saturating_mul(occupancy.clients.get().max(2)) / 4;
+        let longest = node.draw_duration((lease / 2).min(LONGEST_SLEEP)..=longest.min(LONGEST_SLEEP));
+        let (end_ns, mut skipped) = (node.monotonic_ns() + longest.as_nanos() as u64, 0_u32);
         while is_occupied() && node.monotonic_ns() < end_ns {
             let due_ns = node.monotonic_ns();
             _ = node.timeout(Duration::from_nanos(end_ns - due_ns), occupancy.changed.next()).await;
@@ -141,7 +174,8 @@ impl Lull {
     /// Returns the time for which a client that polls every `interval` can sleep unless something happens, if that saves a poll.
     pub(crate) fn spare_time(&self, interval: Duration, lease: Duration) -> Option<Duration> {
         let quiet_ns = self.probe.now_ns() - self.state.last_event_ns.get();
-        let is_quiet = self.is_enabled() && quiet_ns > AFTERMATH_NS;
+        let is_quiet =
+            self.is_enabled() && !self.state.occupancy.keeps_polls.get() && quiet_ns > AFTERMATH_NS;
         let spare = Duration::from_nanos(quiet_ns.saturating_mul(3)).min(lease / POLLS_PER_LEASE);
         // An event within the last interval is one that the client has yet to see.
         (is_quiet && Duration::from_nanos(quiet_ns).min(spare) > 2 * interval).then_some(spare)

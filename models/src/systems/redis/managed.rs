@@ -311,7 +311,7 @@ async fn serve(node: Node, records: Rc<Records>, platform: Rc<Platform>, setting
         None => (Persistence::None, "volatile-lru"),
     };
     let keys = storage.load(node.wall_ms());
-    let memory = Memory::new(&settings, default_policy, &keys, node.wall_ms());
+    let memory = Memory::new(&settings, default_policy, &keys, &node);
     let server = Server::with(&node, &records, &settings, (storage, keys, memory));
     let fence = Rc::new(Fence(platform.clone(), node.id()));
     let gate: Weak<Fence> = Rc::downgrade(&fence);

@@ -16,10 +16,13 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use fencepost_sim::Node;
+
 use super::command::{Command, Reentrance, Script, Text};
 use super::keyspace::{Change, Deletion, Keyspace};
 use crate::base::setting::{Setting, Settings};
 use crate::harness::advice::{Advice, Hazard};
+use crate::recording::lull::Lull;
 
 pub(super) const POLICY: Setting = Setting::choice(
     "redis_maxmemory",
@@ -78,7 +81,8 @@ impl Policy {
 
 impl Memory {
     /// `default` is the `maxmemory-policy` of a server on which it was never set.
-    pub(super) fn new(settings: &Settings, default: &str, keys: &Keyspace, now_ms: i64) -> Self {
+    pub(super) fn new(settings: &Settings, default: &str, keys: &Keyspace, node: &Node) -> Self {
+        let now_ms = node.wall_ms();
         let policy =
             match Some(settings.choice(&POLICY)).filter(|choice| *choice != "full").unwrap_or(default) {
                 "allkeys-lru" => Policy::AllkeysLru,
@@ -86,6 +90,10 @@ impl Memory {
                 "noeviction" => Policy::Noeviction,
                 _ => Policy::Enough,
             };
+        // A refused poll keeps the lock from eviction, and is the first to meet a full memory.
+        if policy != Policy::Enough {
+            Lull::of(node).keep_polls();
+        }
         let turnover_ms = i64::try_from(settings.duration(&TURNOVER).as_millis()).unwrap_or(i64::MAX);
         let loaded = keys.living(now_ms).filter(|_| policy.evicts());
         let touched_ms = loaded.map(|(key, ..)| (key.clone(), now_ms)).collect();

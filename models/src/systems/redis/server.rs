@@ -123,7 +123,7 @@ impl Server {
     /// Creates a server process from the data on disk. Its grants are recorded in `records`.
     pub(super) fn new(node: &Node, records: &Rc<Records>, settings: &Settings) -> Rc<Self> {
         let (persistence, keys) = Persistence::start(node, settings);
-        let memory = Memory::new(settings, "noeviction", &keys, node.wall_ms());
+        let memory = Memory::new(settings, "noeviction", &keys, node);
         Server::with(node, records, settings, (persistence, keys, memory))
     }
 

@@ -6,6 +6,7 @@ use fencepost_reports::numbers::with_units;
 
 use super::{View, note, prediction, verdicts};
 use crate::output::command_line;
+use crate::screen::brief::report_command;
 use crate::screen::conclusion::{self, CleanNote};
 use crate::screen::grouping::{by_lock, locks_by, workloads};
 use crate::screen::injected::injected;
@@ -91,7 +92,7 @@ pub(super) fn next_steps(scenario: &Scenario, results: &Results, program: &Progr
                 note(scenario)
             )),
             replay,
-            Block::Command(command_line::report(program, scenario, results)),
+            Block::Command(report_command(program, scenario, results)),
         ],
     }
 }

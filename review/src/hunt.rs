@@ -60,7 +60,7 @@ pub const MAX_FAULTS: usize = 4;
 /// The systematic pass and the swarm take turns of this many trials, so that a short hunt includes both.
 const TURN: u64 = 32;
 
-/// The longest slow disk, or slow or lossy link, in a cluster with long waits. Each keeps the servers busy while it lasts.
+/// The longest slow or full disk, or slow or lossy link, in a cluster with long waits. Each keeps the servers busy while it lasts.
 const FLAKY_MAX_NS: i64 = 120_000_000_000;
 
 /// The subject and fault model of a hunt.
@@ -140,7 +140,7 @@ pub struct Hunt {
     scripted: Vec<HuntTrial>,
     /// The limit on the duration of a fault in the network, if any.
     partition_max_ns: Option<i64>,
-    /// The limit on the time for which a disk or a link is slow, or a link loses packets, if any.
+    /// The limit on the time for which a disk is slow or full, or a link is slow or loses packets, if any.
     flaky_max_ns: Option<i64>,
     /// The number of runs that fit in memory together.
     threads_max: usize,
@@ -242,6 +242,7 @@ impl Hunt {
                     | FaultKind::LosePackets { .. }
                     | FaultKind::ReorderPackets { .. }
                     | FaultKind::SlowDisk { .. }
+                    | FaultKind::FullDisk
             );
             let limits = [
                 self.partition_max_ns.filter(|_| kinds::is_in_network(kind)),
@@ -260,7 +261,7 @@ impl Hunt {
         let scripted = self.scripted.iter().take(1).flat_map(|trial| &trial.faults);
         let long = [
             ("network faults", self.partition_max_ns),
-            ("slow disks and slow or lossy links", self.flaky_max_ns),
+            ("slow or full disks and slow or lossy links", self.flaky_max_ns),
         ]
         .map(|(faults, ns)| Some(format!("{faults} of more than {}", written_duration(ns?))));
         Settings {

@@ -191,7 +191,7 @@ CASES = [
     Case("hunt lease sentinel", "hunt --lock redis-sentinel --set lease={}", LEASE),
     Case("hunt sentinel", "hunt --lock {}", ("redis", "redis-sentinel")),
     Case("matrix seeds", "matrix --lock redis --seeds {}", ("3", "30")),
-    Case("suite files", "suite {}", ("20", "200"), scenario_files),
+    Case("suite files", "suite {} --seeds 2", ("20", "200"), scenario_files),
     Case(
         "report runs",
         "report {}/* --output page.html",

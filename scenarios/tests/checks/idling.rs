@@ -211,7 +211,7 @@ fn waiters_stay_awake_if_their_polls_matter() {
         ("shedlock-jdbc", "clock_offset=0s..2s"),
         // Each poll keeps the lock from eviction, or its own connection from a timeout, or wakes the WAL writer.
         ("postgres-lease", "postgres_synchronous_commit=off"),
-        ("redis", "redis_memory=allkeys-lru redis_turnover=1s"),
+        ("redis", "redis_maxmemory=allkeys-lru redis_turnover=1s"),
         ("shedlock-jdbc-db-time@mysql", "mysql_wait_timeout=2s"),
     ] {
         let [all, auto] = ["all", "auto"]
@@ -259,5 +259,24 @@ fn idle_sessions_rest_between_the_runs_of_a_schedule() {
         let [(_, all, is_kept), (_, skipped, is_kept_too)] =
             ["idling=all", "idling=skip"].map(|idling| hourly(fault, idling));
         assert!(is_kept && is_kept_too && all.len() == skipped.len(), "{fault}: {all:?}, {skipped:?}");
+    }
+}
+
+/// The writes that began during the fault end long after it, and only then can a leader be elected.
+#[test]
+fn a_cluster_recovers_once_its_stalled_writes_end() {
+    for (lock, stall) in [("chubby", "5min"), ("chubby", "8min"), ("etcd", "8min"), ("zookeeper", "8min")] {
+        let text = format!(
+            "format = 1\ntitle = 't'\ndescription = 'd'\nlocks = '{lock}'\nworkloads = 'ledger'\nfences = 'off'\n\
+             parameters = {{ clients = 1, jobs = 1, latency = '5ms..80ms', give_up_after = '24h', limit = '20min' }}\n\
+             [[faults]]\nkind = 'slow-disk'\ntarget = 'majority of servers'\nby = '{stall}'\nduration = '100ms'\n\
+             at = {{ event = 'elected', occurrence = 1, after = '0s' }}"
+        );
+        for idling in ["idling=auto", "idling=skip"] {
+            let mut scenario = Scenario::parse("t", "t.toml", &text).unwrap();
+            scenario.set(idling).unwrap();
+            let result = runner::run_seed(&scenario.run_config(scenario.rows()[0], 0)).unwrap();
+            assert_eq!(result.analysis.counts.jobs_finished, 1, "{lock}, {stall}, {idling}");
+        }
     }
 }

@@ -45,10 +45,16 @@ impl<M: Machine> Member<M> {
             if self.raft.borrow().is_settled() {
                 self.send(self.raft.borrow_mut().drain_messages());
             } else if let Some(ready) = self.ready() {
-                match self.handle_ready(ready).await {
-                    Ok(()) => continue,
-                    Err(error) => return error,
+                let begun_ns = self.node.monotonic_ns();
+                if let Err(error) = self.handle_ready(ready).await {
+                    return error;
                 }
+                // The end of a stalled write is no event, but it may be what an election has waited for.
+                if Duration::from_nanos(self.node.monotonic_ns() - begun_ns) > self.group.rules.tick {
+                    self.lull.end();
+                    self.lull.await_detection();
+                }
+                continue;
             }
             match self.lull.is_still() {
                 true => self.rest().await,

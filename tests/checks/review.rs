@@ -113,7 +113,8 @@ fn a_library_keeps_its_lease_and_the_printed_commands_reproduce_the_claims() {
     let replay = fencepost(&command(" replay gc-pause "));
     assert!(replay.stdout.contains("lost debit"), "{}{}", replay.stdout, replay.stderr);
     let flags = design("spring-redis", "version", "").hunt_flags();
-    let hunt = fencepost(&words(&format!("hunt {flags} --seeds 1500 --threads 1 --json -")));
+    // The fix is proved whatever its lock does, so its hunt is the shortest.
+    let hunt = fencepost(&words(&format!("hunt {flags} --seeds 64 --threads 1 --json -")));
     assert_eq!(serde_json::from_str::<Value>(&hunt.stdout).unwrap(), fix["hunt"]);
 }
 

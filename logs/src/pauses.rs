@@ -95,7 +95,7 @@ impl Pauses {
     }
 }
 
-/// Fails if the files have too many lines. Counting them takes a hundredth of the time of reading them.
+/// Fails if the files have too many lines. Counting them first makes the refusal immediate.
 fn check_length(sources: &[Source<'_>]) -> Result<()> {
     // A line ends with a line feed, a carriage return, or both.
     let mut ends = [(b'\n', 0), (b'\r', 0)];

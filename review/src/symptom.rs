@@ -135,8 +135,8 @@ struct Investigator {
 }
 
 impl Diagnosis {
-    /// Diagnoses an incident. `progress` receives each cause before it is tested, with the share of those before it. An interruption keeps the results so
-    /// far.
+    /// Diagnoses an incident. `progress` receives each cause before it is tested, with the share of those before it.
+    /// An interruption keeps the results so far.
     ///
     /// # Errors
     /// [`ReviewError`].

@@ -19,7 +19,7 @@ use super::screen::Screen;
 /// because a cluster's results may be read on another kind of machine.
 const OTHER_BUILD: &str = "these results come from another build: a custom lock may have changed since";
 
-/// The size of all shards together. Parsing them takes about ten times as much memory.
+/// The size of all shards together. They are all in memory at once.
 const BYTES_MAX: u64 = 128 << 20;
 
 #[derive(Debug, Args)]

@@ -40,7 +40,7 @@ use crate::shard::Shard;
 /// The bounds on the number of trials with which a hunt starts.
 const TRIALS_MIN: u64 = 64;
 const TRIALS_MAX: u64 = 1_000;
-/// A hunt that cannot change the verdict has one trial for this many.
+/// The hunt of a design that has failed, or is proved whatever its lock does, has one trial for this many.
 const SHORT_HUNT_DIVISOR: u64 = 16;
 /// Without a proof, a hunt that has found nothing continues to three times its length, up to this many trials.
 const CLEAN_TRIALS_MAX: u64 = 1_500;
@@ -353,7 +353,7 @@ impl Assessment {
     /// Returns the number of trials with which the hunt starts, and the number that it reaches if those find nothing.
     fn hunt_lengths(&self) -> [u64; 2] {
         let short = (self.trials / SHORT_HUNT_DIVISOR).max(TRIALS_MIN).min(self.trials);
-        // Our own tests hold the proofs against long hunts, but only for the built-in locks.
+        // Our own tests check the declared facts of the built-in locks, but not those of a custom one.
         let is_built_in = catalogue::is_built_in(self.design.row().lock.family);
         match self.proof() {
             // The verdict stands, and the hunt only adds other causes.

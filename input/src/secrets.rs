@@ -157,9 +157,24 @@ impl Secrets {
         masked(text, joined(spans))
     }
 
-    /// Like [`Secrets::redact`], for the value of a column, key or field with this name.
-    pub fn redact_field(&self, name: &str, value: &str) -> String {
-        if names::is_secret(name, Context::Data, value) { MASK.to_owned() } else { self.redact(value) }
+    /// Redacts some values, each after the name of its column, key or field, which can be empty. If they have several
+    /// secrets, those become `***#1`, `***#2` and so on, so that a reader still sees which are equal.
+    pub fn redact_numbered(&self, values: Vec<(String, &mut String)>) {
+        let spans_of = |(name, value): &(String, &mut String)| match names::is_secret(name, Context::Data, value) {
+            true => vec![Span { range: 0..value.len(), name: name.clone() }],
+            false => self.spans(value),
+        };
+        let (spans, mut numbers) = (Vec::from_iter(values.iter().map(spans_of)), BTreeMap::new());
+        for ((_, value), spans) in values.iter().zip(&spans) {
+            for Span { range, .. } in spans {
+                let next = numbers.len() + 1;
+                numbers.entry(value[range.clone()].to_owned()).or_insert(next);
+            }
+        }
+        let mask = |secret: &str| if numbers.len() > 1 { format!("{MASK}#{}", numbers[secret]) } else { MASK.to_owned() };
+        for ((_, value), spans) in values.into_iter().zip(spans) {
+            *value = masked_with(value, spans, mask);
+        }
     }
 
     /// Learns from all `texts`, and then redacts each, so that the order in which they appear does not matter.
@@ -189,9 +204,13 @@ fn joined(mut spans: Vec<Span>) -> Vec<Span> {
 }
 
 fn masked(text: &str, spans: Vec<Span>) -> String {
+    masked_with(text, spans, |_| MASK.to_owned())
+}
+
+fn masked_with(text: &str, spans: Vec<Span>, mask: impl Fn(&str) -> String) -> String {
     let (mut redacted, mut end) = (String::new(), 0);
     for Span { range, .. } in spans {
-        redacted.extend([&text[end..range.start], MASK]);
+        redacted.extend([&text[end..range.start], &mask(&text[range.clone()])]);
         end = range.end;
     }
     redacted + &text[end..]

@@ -48,11 +48,11 @@ impl Attempt<'_> {
                 (result, handshakes) = (retry, retry_handshakes);
             }
         }
-        if output_of_failure(&result).is_some() && self.testbed.has_stateful_service() {
+        if output_of_failure(&result).is_some() && self.testbed.may_have_stateful_service() {
             self.testbed.pace.restarts_services = true;
             (result, handshakes) = self.search_with_handshakes(untested);
             if let Ok((audit, _)) = &mut result {
-                let note = "The service accepted a request once and refused it after the data was reset, so it was restarted for each run.";
+                let note = "The job's process behaved differently after the data was reset, so it was restarted for each run.";
                 audit.notes.push(note.to_owned());
             }
         }
@@ -128,7 +128,7 @@ impl Attempt<'_> {
                 (*audit, self.testbed.pace.restarts_services) = (untested, true);
                 let result = self.run_search(audit);
                 audit.notes.push(format!(
-                    "The service was restarted for each run, because only then did {name} repeat in serial runs."
+                    "The job's process was restarted for each run, because only then did {name} repeat in serial runs."
                 ));
                 return result;
             }
@@ -167,13 +167,13 @@ impl Attempt<'_> {
     /// Tries fixes for the audit's failure, and returns them with their results.
     ///
     /// That takes many more runs, so it first calls `announce` to show the verdict, unless there is nothing
-    /// to try.
+    /// to try, and calls it again after each fix.
     pub(crate) fn try_fixes(
         &mut self,
         audit: &JobAudit,
         search_results: Vec<SearchResult>,
         evidence: Evidence,
-        announce: impl FnOnce(&Secrets),
+        announce: impl Fn(&[Fix], &Secrets),
     ) -> Vec<Fix> {
         let failure = audit.failure().filter(|_| !audit.job.skips_fixes && audit.only.is_none());
         let (Some(ConditionResult { condition, finding: Some(finding), .. }), Some(search_result)) =
@@ -185,10 +185,10 @@ impl Attempt<'_> {
         if candidates.is_empty() {
             return Vec::new();
         }
-        announce(self.testbed.secrets);
+        announce(&[], self.testbed.secrets);
         let Attempt { testbed, variants } = self;
         FixSearch { testbed, variants, job: &audit.job, condition: *condition, finding }
-            .run(search_results, candidates)
+            .run(search_results, candidates, announce)
     }
 }
 

@@ -25,9 +25,10 @@
 //! - `run` provides the steps of both. It uses `watch` to tell that an instance is blocked, and `idle` to
 //!   tell that a worker has finished.
 //! - `instance` starts a process, `client` sends a request to a service, `placeholder` fills in that request,
-//!   and `check` runs the user's checks.
+//!   `call` makes a service of a function, and `check` runs the user's checks.
 //! - `stacks` takes the stacks of a process at a held request, in the runs that explain a failure.
 
+mod call;
 mod check;
 pub(crate) mod client;
 mod idle;

@@ -46,7 +46,7 @@ use fencepost_servers::wire::Answer;
 
 use self::cycle::description::Highlights;
 use self::cycle::{Basis, History, Race};
-use self::mistake::{early_invalidation, find_mistake, ineffective_lock};
+use self::mistake::{Named, find_mistake};
 use self::source::Locations;
 use self::tally::ScheduleOutcome;
 use self::timeline::timeline_of;
@@ -144,7 +144,7 @@ pub(crate) fn outcome_of(
             // The run may be correct, so it gets no mistake, except the one that is the very reason for the
             // doubt.
             let mistake = finding.mistake.clone().filter(|mistake| {
-                *mistake == Mistake::IgnoredRowCount && ambiguity == Ambiguity::SkippedWork
+                matches!(mistake, Mistake::IgnoredRowCount(_)) && ambiguity == Ambiguity::SkippedWork
             });
             ScheduleOutcome::Inconclusive(reason, Some(Box::new(as_uncertain(finding, mistake))))
         }
@@ -221,15 +221,14 @@ pub(crate) fn explain_crash(
 ) -> Finding {
     let Participant { ending, output, refusal, .. } = &record.instances[crash.instance];
     let actor = if crash.instance == A { "A" } else { "B" };
-    let ending = ending.as_ref().map(|(ending, _)| ending.describe()).unwrap_or_default();
+    let phrase = |refusal| ending.as_ref().map(|(ending, _)| ending.describe_with(refusal)).unwrap_or_default();
+    let ending = phrase(None);
     // Most runtimes print a stack or a version after the error itself.
     let error_line = output.iter().rfind(|line| line.contains("Error: ")).or(output.last());
     let message = match (crash.error, error_line) {
         (Some(request), _) => format!("{actor} {ending} after the server reports \"{}\".", request.response),
         (None, Some(line)) => format!("{actor} {ending} after it prints \"{}\".", line.trim()),
-        (None, None) => refusal
-            .as_ref()
-            .map_or(format!("{actor} {ending}."), |text| format!("{actor} responds with \"{text}\".")),
+        (None, None) => format!("{actor} {}.", phrase(refusal.as_ref())),
     };
     let finding = finding_of(record, profile, &Experiment::new(schedule, None), &[], &Evidence::default());
     let defect = crash.is_deadlock.then_some(Allowance::Deadlock);
@@ -244,13 +243,13 @@ pub(crate) fn explain_again(
     experiment: &Experiment,
     evidence: &Evidence,
 ) {
-    let Finding { harm, differences, events, cycle, mistake, .. } =
+    let Finding { harm, differences, events, cycle, mistake, no_line, .. } =
         finding_of(record, profile, experiment, &finding.differences, evidence);
     // These kinds of damage do not come from the differences.
     if ![Harm::Stuck, Harm::FailedCheck, Harm::Error].contains(&finding.harm) {
         finding.harm = harm;
     }
-    finding.mistake = mistake.filter(|_| finding.is_certain);
+    (finding.mistake, finding.no_line) = (mistake.filter(|_| finding.is_certain), no_line);
     (finding.differences, finding.events, finding.cycle) = (differences, events, cycle);
 }
 
@@ -263,7 +262,7 @@ pub(crate) fn essential_requests(
     evidence: &Evidence,
 ) -> BTreeSet<usize> {
     let history = History::of(record, profile, differences, &evidence.basis);
-    let Story { race, mut key, .. } = Story::of(&history, profile, experiment, differences);
+    let Story { race, mut key, .. } = Story::of(&history, profile, experiment, differences, &evidence.basis);
     if let Some(Race { read, .. }) = race {
         let is_alike = |sent: &Exchange| {
             sent.instance == read.sent.instance && sent.id.fingerprint == read.sent.id.fingerprint
@@ -293,20 +292,27 @@ impl<'h> Story<'h> {
         profile: &Profile,
         experiment: &Experiment,
         differences: &[Difference],
+        basis: &Basis,
     ) -> Story<'h> {
         let Experiment { schedule, expiry, .. } = experiment;
         // After a kill or a lost response, the instances run one after the other, so there is no race to tell.
         let race = history.race().filter(|_| !schedule.condition.is_caution());
-        let mistake = find_mistake(history, race, profile, *schedule, expiry.as_ref(), differences);
+        let named = find_mistake(history, race, profile, *schedule, expiry.as_ref(), differences);
+        let (mistake, mentioned) = named.map(|Named { mistake, requests }| (mistake, requests)).unzip();
         let differences = history.ranked_differences(race);
         let (cycle, steps) = race.map(|race| history.describe(race)).unzip();
         let causes = differences.first().map(|first| history.causes_of(first)).unwrap_or_default();
 
         let mut key: BTreeSet<usize> = steps.as_ref().unwrap_or(&causes).keys().copied().collect();
+        if matches!(basis, Basis::Nothing(_)) {
+            key.extend(around_stop(history.record));
+        }
         // The locks between those requests matter only if the mistake is in them.
         let concerns_lock = !matches!(
             mistake,
-            None | Some(Mistake::NoLock | Mistake::IgnoredRowCount | Mistake::NoIdempotencyKey)
+            None | Some(
+                Mistake::NoLock | Mistake::IgnoredRowCount(_) | Mistake::NoIdempotencyKey | Mistake::DeleteAfterRead(_)
+            )
         );
         if let Some((first, last)) = key.first().copied().zip(key.last().copied()).filter(|_| concerns_lock) {
             let mut shown = BTreeSet::new();
@@ -318,12 +324,21 @@ impl<'h> Story<'h> {
             };
             key.extend((first..last).filter(is_new_lock));
         }
-        let futile = race
-            .and_then(|race| ineffective_lock(history, race).or_else(|| early_invalidation(history, race)));
-        key.extend(futile.map(|request| request.index));
+        key.extend(mentioned.into_iter().flatten());
+        // The story may say that the read saw the snapshot that an earlier request took.
+        let from_snapshot = race.filter(|Race { read, write, .. }| read.sent.reads_snapshot() && read.sent.ended > write.committed);
+        key.extend(from_snapshot.map(|race| transaction_start(&history.record.exchanges, race.read.index)));
         let highlights = causes.into_iter().chain(steps.into_iter().flatten()).collect();
         Story { race, cycle, mistake, differences, highlights, key }
     }
+}
+
+/// Returns the indices of A's requests just before and after its pause, and of B's first and last in between.
+fn around_stop(record: &Record) -> Vec<usize> {
+    let exchanges = &record.exchanges;
+    let Some(first) = exchanges.iter().position(|sent| sent.instance != A) else { return Vec::new() };
+    let after = (first..exchanges.len()).find(|index| exchanges[*index].instance == A);
+    [first.checked_sub(1), Some(first), after.map(|after| after - 1), after].into_iter().flatten().collect()
 }
 
 /// Returns the finding for some differences that are certainly damage.
@@ -336,7 +351,7 @@ fn finding_of(
 ) -> Finding {
     let history = History::of(record, profile, differences, &evidence.basis);
     let Story { cycle, mistake, differences, highlights, key, .. } =
-        Story::of(&history, profile, experiment, differences);
+        Story::of(&history, profile, experiment, differences, &evidence.basis);
     // The cycle can show that an update was lost where the value alone does not, as with a text.
     let is_lost_update = cycle.as_ref().is_some_and(|cycle| cycle.anomaly == Anomaly::LostUpdate);
     let harm = |first: &Difference| if is_lost_update && first.is_stored() { Harm::Lost } else { first.harm };
@@ -348,6 +363,7 @@ fn finding_of(
         message: String::new(),
         events: timeline_of(record, profile, &highlights, &key, evidence),
         mistake,
+        no_line: if let Basis::Nothing(reason) = evidence.basis { Some(reason) } else { None },
         defect: None,
         is_certain: true,
         skips_time: record.faults.iter().any(|timed| matches!(timed.fault, Fault::Expiry(_))),

@@ -17,7 +17,7 @@
 //!
 //! A fix that passes is also tried with a `second_item` of work, and on the data of later runs. It is `Partial` if
 //! the reported race is gone but another failure remains, and `Conditional` if it rests on something that the audit
-//! cannot test. It `Fails` if the race remains or the job behaves differently without one, and is `Untested` if
+//! cannot test. It `Fails` if the race remains or the job behaves differently without one, and is `Inconclusive` if
 //! there is no verdict with it.
 
 mod assessment;
@@ -26,6 +26,7 @@ mod constraint;
 mod second_item;
 mod section;
 
+use fencepost_input::secrets::Secrets;
 use fencepost_reports::status::Status;
 
 use self::assessment::Assessment;
@@ -71,9 +72,14 @@ struct Patched {
 }
 
 impl<'a> FixSearch<'_, 'a> {
-    /// Tries the candidates in order, up to the first that needs nothing more from the user. `search_results` are
-    /// those of the audit. An error or a signal only leaves some fixes untested.
-    pub(crate) fn run(&mut self, search_results: Vec<SearchResult>, candidates: Vec<Candidate>) -> Vec<Fix> {
+    /// Tries the candidates in order, up to the first that works, and passes those so far to `announce` after each.
+    /// `search_results` are those of the audit. An error or a signal only leaves some fixes untested.
+    pub(crate) fn run(
+        &mut self,
+        search_results: Vec<SearchResult>,
+        candidates: Vec<Candidate>,
+        announce: impl Fn(&[Fix], &Secrets),
+    ) -> Vec<Fix> {
         (self.testbed.operator.stage)("preparing to try fixes");
         let (baseline, count) = (self.baseline(search_results), candidates.len());
         // Once a patch has ended the race, only a key is tried, and together with that patch.
@@ -88,7 +94,7 @@ impl<'a> FixSearch<'_, 'a> {
             let applied = ending_patch.as_ref().unwrap_or(&patch);
             let assessment =
                 self.attempt(applied, is_key, &baseline, &format!("trying fix {number} of up to {count}"));
-            let Assessment { status, evidence, has_errors, leaves_other_work } =
+            let Assessment { status, evidence, leaves_other_work } =
                 assessment.unwrap_or_else(Assessment::of_error);
             fixes.push(match status {
                 // The right key may be one that only the job's code can derive.
@@ -100,8 +106,8 @@ impl<'a> FixSearch<'_, 'a> {
                 FixStatus::Works if is_conditional => Fix { status: FixStatus::Conditional, evidence, ..fix },
                 _ => Fix { status, evidence, ..fix },
             });
-            // A constraint assumes something about the user's data, and a caller that fails needs more code.
-            let is_enough = !has_errors && !is_conditional && !matches!(patch, Patch::Constraint { .. });
+            announce(&fixes, self.testbed.secrets);
+            let is_enough = !is_conditional && !self.job.tries_all_fixes;
             if is_enough && status == FixStatus::Works || self.testbed.is_stopped() {
                 break;
             }

@@ -195,8 +195,8 @@ impl<'a> JobAuditor<'a> {
         let may_run = is_contained && !guard.is_halted();
         let evidence = attempt.explain(&mut audit, &search_results, may_run);
         if may_run {
-            audit.fixes = attempt.try_fixes(&audit, search_results, evidence, |secrets| {
-                let (mut verdict, mut secrets) = (audit.clone(), secrets.clone());
+            audit.fixes = attempt.try_fixes(&audit, search_results, evidence, |fixes, secrets| {
+                let (mut verdict, mut secrets) = (JobAudit { fixes: fixes.to_vec(), ..audit.clone() }, secrets.clone());
                 publish(&mut verdict, guard, &mut secrets);
                 (operator.announce)(&verdict, &secrets);
             });

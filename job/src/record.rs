@@ -94,6 +94,10 @@ pub(crate) enum Ending {
     Exited(Option<i32>),
     /// The service has responded with this status, or `None` if it has closed the connection.
     Responded(Option<u16>),
+    /// The function has returned.
+    Returned,
+    /// The function has raised an error of this class.
+    Raised(String),
     /// The audit has killed it, as a fault or because it was stuck.
     Killed,
     /// It never exits, and was stopped once the data had settled.
@@ -102,7 +106,21 @@ pub(crate) enum Ending {
 
 impl Ending {
     pub(crate) fn is_success(&self) -> bool {
-        matches!(self, Ending::Exited(Some(0)) | Ending::Responded(Some(..400)) | Ending::Idle)
+        matches!(self, Ending::Exited(Some(0)) | Ending::Responded(Some(..400)) | Ending::Returned | Ending::Idle)
+    }
+
+    /// Returns `true` if the process has answered a request or a call, and awaits the next.
+    pub(crate) fn is_answer(&self) -> bool {
+        matches!(self, Ending::Responded(Some(_)) | Ending::Returned | Ending::Raised(_))
+    }
+
+    /// Like [`Ending::describe`], with the text of the instance's `refusal` if it has one.
+    pub(crate) fn describe_with(&self, refusal: Option<&String>) -> String {
+        match (self, refusal) {
+            (Ending::Raised(_), Some(text)) => format!("raises \"{text}\""),
+            (_, Some(text)) => format!("responds with \"{text}\""),
+            (_, None) => self.describe(),
+        }
     }
 
     /// Returns a phrase such as `exits with 1`, to follow the instance's name.
@@ -112,6 +130,8 @@ impl Ending {
             Ending::Exited(None) => "dies of a signal".to_owned(),
             Ending::Responded(Some(status)) => format!("responds with {status}"),
             Ending::Responded(None) => "closes the connection without a response".to_owned(),
+            Ending::Returned => "returns".to_owned(),
+            Ending::Raised(_) => "raises an error".to_owned(),
             Ending::Killed => "is killed".to_owned(),
             Ending::Idle => "is idle, and is stopped".to_owned(),
         }

@@ -13,11 +13,7 @@ use crate::settings::{Job, Preparation, Trigger};
 /// Learns the secrets in the commands, requests and headers of a job.
 pub(crate) fn learn_job(job: &Job, secrets: &mut Secrets) {
     learn_headers(&job.headers, secrets);
-    let steps = job
-        .preparations
-        .iter()
-        .filter_map(|step| if let Preparation::Request(_, request) = step { Some(request) } else { None });
-    steps.chain(&job.request).chain(&job.rival_request).for_each(|request| learn_request(request, secrets));
+    job.triggers().for_each(|request| learn_request(request, secrets));
     // The list of texts is made for redaction, so it needs a mutable copy.
     job_texts(&mut job.clone()).into_iter().for_each(|text| secrets.learn(text));
 }
@@ -26,7 +22,7 @@ pub(crate) fn learn_job(job: &Job, secrets: &mut Secrets) {
 pub(crate) fn learn_request(request: &Trigger, secrets: &mut Secrets) {
     learn_headers(&request.headers, secrets);
     // Without its method, the path would pass for a file's.
-    secrets.learn(&format!("{} {}", request.method, request.path));
+    secrets.learn(&request.name());
     request_texts(&mut request.clone()).for_each(|text| secrets.learn(text));
 }
 
@@ -48,7 +44,7 @@ fn learn_headers(lines: &[String], secrets: &mut Secrets) {
 }
 
 fn request_texts(
-    Trigger { path, headers, body, method: _ }: &mut Trigger,
+    Trigger { path, headers, body, method: _, language: _ }: &mut Trigger,
 ) -> impl Iterator<Item = &mut String> {
     [path, body].into_iter().chain(headers)
 }
@@ -82,6 +78,8 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets, rewrite: fn
     secrets.keep_readable([compared.as_slice(), excluded].concat());
     let (mut texts, mut all_differences) = (job_texts(job), Vec::new());
     let mut all_events = Vec::from_iter(trace);
+    // The texts of the runs, in which a reader compares values. Each has the name of its column or key, if any.
+    let mut values = Vec::<(String, &mut String)>::new();
     texts.extend([compared, excluded, masked, notes, refused_writes].into_iter().flatten());
     for Fix { change, sql, locations, consequence, evidence, status: _ } in fixes {
         texts.extend(locations.iter_mut().flat_map(location_texts));
@@ -105,7 +103,7 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets, rewrite: fn
         texts.extend([problem, advice].into_iter().chain(output));
         all_differences.extend(differences);
     }
-    for ConditionResult { explanation, finding, condition: _, status: _, schedules: _, is_moot: _ } in results
+    for ConditionResult { explanation, finding, condition: _, status: _, schedules: _, is_moot: _, is_absent: _ } in results
     {
         texts.push(explanation);
         if let Some(Finding {
@@ -117,6 +115,7 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets, rewrite: fn
             schedule: _,
             harm: _,
             defect: _,
+            no_line: _,
             is_certain: _,
             skips_time: _,
         }) = finding
@@ -125,7 +124,7 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets, rewrite: fn
             all_events.extend(events);
             texts.push(message);
             texts.extend(
-                cycle.iter_mut().flat_map(|Cycle { story, data, anomaly: _, storage: _ }| [story, data]),
+                cycle.iter_mut().flat_map(|Cycle { story, data, anomaly: _, storage: _, misses_row: _ }| [story, data]),
             );
             texts.extend(mistake.iter_mut().flat_map(mistake_texts));
         }
@@ -141,14 +140,12 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets, rewrite: fn
             kind: _,
             cycle_step: _,
             is_key: _,
+            is_responsible: _,
         } = event;
-        texts.extend([action, result].into_iter().chain(location.iter_mut().flat_map(location_texts)));
+        texts.extend(location.iter_mut().flat_map(location_texts));
+        values.extend([action, result].map(|text| (String::new(), text)));
         for StaleValue { name, actual, serial } in stale_values {
-            for value in [actual, serial] {
-                secrets.learn_field(name, value);
-                *value = secrets.redact_field(name, value);
-                texts.push(value);
-            }
+            values.extend([actual, serial].map(|value| (name.clone(), value)));
             texts.push(name);
         }
     }
@@ -165,17 +162,18 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets, rewrite: fn
         harm: _,
     } in all_differences
     {
-        for value in [actual, expected] {
-            if !*is_count {
-                secrets.learn_field(name, value);
-                *value = secrets.redact_field(name, value);
-            }
-            texts.push(value);
-        }
-        texts.extend([place, name, row]);
+        let field = if *is_count { String::new() } else { name.clone() };
+        values.extend([(field.clone(), actual), (field, expected), (String::new(), row)]);
+        texts.extend([place, name]);
+    }
+    for (name, value) in &mut values {
+        **value = rewrite(value);
+        secrets.learn_field(name, value);
+        secrets.learn(value);
     }
     texts.iter_mut().for_each(|text| **text = rewrite(text));
     secrets.redact_all(texts);
+    secrets.redact_numbered(values);
 }
 
 fn location_texts(
@@ -186,13 +184,13 @@ fn location_texts(
 
 fn job_texts(job: &mut Job) -> Vec<&mut String> {
     let Job {
-        command, rival, setup, checks, headers, request, rival_request, preparations, responses, ..
+        command, rival, setup, setup_step, checks, headers, request, rival_request, preparations, responses, ..
     } = job;
     let mut texts =
         Vec::from_iter([command].into_iter().chain(rival).chain(setup).chain(checks).chain(headers));
     texts.extend([request, rival_request].into_iter().flatten().flat_map(request_texts));
     texts.extend(responses.iter_mut().map(|response| &mut response.body));
-    for step in preparations {
+    for step in preparations.iter_mut().chain(setup_step) {
         match step {
             Preparation::Request(_, request) => texts.extend(request_texts(request)),
             Preparation::Sql(sql) => texts.push(sql),
@@ -213,8 +211,12 @@ fn mistake_texts(mistake: &mut Mistake) -> Vec<&mut String> {
         | Mistake::LockOfNoRow(name)
         | Mistake::EarlyInvalidation(name)
         | Mistake::OtherConnection(name)
+        | Mistake::IgnoredRowCount(name)
+        | Mistake::EarlySnapshot(name)
+        | Mistake::ChangeOutsideLock(name)
+        | Mistake::DeleteAfterRead(name)
         | Mistake::NoFence(name) => vec![name],
         Mistake::DifferentLocks(first, second) => vec![first, second],
-        Mistake::IgnoredRowCount | Mistake::NoLock | Mistake::NoIdempotencyKey => Vec::new(),
+        Mistake::NoLock | Mistake::NoIdempotencyKey => Vec::new(),
     }
 }

@@ -1,8 +1,8 @@
 //! The report on the audit of a user's own job, in every format.
 //!
 //! This file assembles each format from the `conclusion`, the `sections` that follow it, and the `fixes`. The terminal
-//! gets its report in two parts, [`JobCard::text`] and [`JobCard::fixes_text`], because fixes are tried only after the
-//! verdict is known.
+//! gets its report in parts, [`JobCard::text`], [`JobCard::fixes_text`] and [`JobCard::closing_text`], because fixes are
+//! tried only after the verdict is known.
 
 pub mod addresses;
 mod cause;
@@ -15,7 +15,7 @@ mod sections;
 mod timeline;
 mod wording;
 
-use fencepost_reports::document::{Problem, TestStatus, TestSuite};
+use fencepost_reports::document::{Block, Problem, TestStatus, TestSuite};
 use fencepost_reports::exit::Exit;
 use fencepost_reports::outcome::CheckOutcome;
 use fencepost_reports::page::parts::{Headline, document};
@@ -25,6 +25,7 @@ use fencepost_reports::wording::one_line;
 use quick_junit::SerializeError;
 
 use crate::result::{ConditionResult, Event, Finding, JobAudit, Location};
+use crate::settings::Trigger;
 use conclusion::Conclusion;
 
 /// The width of preformatted text in a file.
@@ -51,10 +52,23 @@ impl JobCard<'_> {
         render::terminal::render(&[self.opening(), rest].concat(), width, colour)
     }
 
-    /// Renders the rest of a failure's report: the best fixes and the command that repeats it. `is_verbose` adds the
-    /// other fixes, the whole run and the conditions.
-    pub fn fixes_text(&self, is_verbose: bool, width: usize, colour: bool) -> String {
-        let mut blocks = fixes::blocks(self.audit, is_verbose);
+    /// Renders the fixes that have been tried, except the first `shown`. With `is_last`, untested advice follows.
+    pub fn fixes_text(&self, shown: usize, is_last: bool, is_verbose: bool, width: usize, colour: bool) -> String {
+        let advice = fixes::untested_advice(self.audit).filter(|_| is_last);
+        let fixes = self.audit.fixes.iter().skip(shown).chain(&advice);
+        let blocks = Vec::from_iter(fixes.flat_map(|fix| fixes::described(fix, is_verbose)));
+        if blocks.is_empty() {
+            return String::new();
+        }
+        let text = render::terminal::render(&[Block::section(fixes::HEADING, blocks)], width, colour);
+        let (heading, body) = text.trim_start_matches('\n').split_once('\n').unwrap_or_default();
+        if shown == 0 { format!("\n{heading}\n{body}") } else { body.to_owned() }
+    }
+
+    /// Renders the rest of a failure's report: the command that repeats it. `is_verbose` adds a recipe, the whole run
+    /// and the conditions.
+    pub fn closing_text(&self, is_verbose: bool, width: usize, colour: bool) -> String {
+        let mut blocks = Vec::from_iter(fixes::general_recipe(self.audit).filter(|_| is_verbose));
         if let Some(finding) = self.failure() {
             blocks.push(self.rerun_section(finding));
             blocks.extend(if is_verbose { self.details(Some(finding), true) } else { self.brief_ending() });
@@ -125,7 +139,7 @@ impl JobCard<'_> {
                 (exit @ (Exit::Safety | Exit::Liveness), Some(finding)) => {
                     let blocks = [
                         self.explanation(finding, FILE_WIDTH),
-                        fixes::blocks(audit, false),
+                        fixes::blocks(audit),
                         vec![self.rerun_section(finding)],
                         self.run(finding),
                     ];
@@ -152,15 +166,16 @@ impl JobCard<'_> {
 
     fn name(&self) -> String {
         let job = &self.audit.job;
-        let request = job.request.as_ref().map(|request| format!(" ({} {})", request.method, request.path));
-        one_line(&format!("{}{}", job.command, request.unwrap_or_default()))
+        one_line(&match &job.request {
+            Some(call) if call.is_call() => call.name(),
+            Some(request) => format!("{} ({})", job.command, request.name()),
+            None => job.command.clone(),
+        })
     }
 
     fn subject(&self) -> String {
         let job = &self.audit.job;
-        let rival_request =
-            job.rival_request.as_ref().map(|request| format!("{} {}", request.method, request.path));
-        let rival = job.rival.clone().or(rival_request);
+        let rival = job.rival.clone().or(job.rival_request.as_ref().map(Trigger::name));
         let rival = rival.map(|name| format!(" against {}", one_line(&name))).unwrap_or_default();
         let servers = self.audit.servers.join(" and ");
         format!("{}{rival}{}{servers}", self.name(), if servers.is_empty() { "" } else { " on " })
@@ -199,6 +214,6 @@ fn locations(finding: &Finding) -> impl Iterator<Item = &Location> {
     let is_numbered = |event: &Event| event.cycle_step.is_some() || finding.cycle.is_none();
     let mut events: Vec<_> =
         finding.events.iter().filter(|event| event.is_key && is_numbered(event)).collect();
-    events.sort_by_key(|event| event.stale_values.is_empty());
+    events.sort_by_key(|event| !event.is_responsible);
     events.into_iter().flat_map(|event| &event.location)
 }

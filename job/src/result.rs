@@ -170,9 +170,16 @@ pub struct ConditionResult {
     pub finding: Option<Finding>,
     /// Whether it was skipped because a weaker condition already breaks the job.
     pub(crate) is_moot: bool,
+    /// Whether it cannot arise for this job, so that nothing is missing without it.
+    pub(crate) is_absent: bool,
 }
 
 impl ConditionResult {
+    /// Returns the result of a condition that does not apply to the job.
+    pub(crate) fn absent(condition: Condition, reason: &str) -> ConditionResult {
+        ConditionResult { is_absent: true, ..ConditionResult::not_tested(condition, reason) }
+    }
+
     /// Returns the result of a condition under which nothing was run.
     pub fn not_tested(condition: Condition, reason: &str) -> ConditionResult {
         let explanation = reason.to_owned();
@@ -183,6 +190,7 @@ impl ConditionResult {
             schedules: 0,
             finding: None,
             is_moot: false,
+            is_absent: false,
         }
     }
 }
@@ -207,10 +215,21 @@ pub struct Finding {
     pub mistake: Option<Mistake>,
     /// The defect for which it counts even under a condition that is otherwise a caution, unless the user allows that.
     pub defect: Option<Allowance>,
+    /// The reason why no line of the job is blamed for a race.
+    pub no_line: Option<NoLine>,
     /// Whether the differences are certainly damage, and so call for a recipe.
     pub is_certain: bool,
     /// Whether a lease was made to expire without waiting for it.
     pub skips_time: bool,
+}
+
+/// The reason why no read is held responsible for a race.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NoLine {
+    /// The experiments have pointed to none.
+    NoRead,
+    /// They could not be run.
+    NoRuns,
 }
 
 /// The kind of damage to the data.
@@ -279,8 +298,14 @@ pub enum Mistake {
     OneSidedLock(String),
     /// An instance goes on after it is refused this lock.
     IgnoredRefusal(String),
-    /// An instance goes on after a write has matched no row.
-    IgnoredRowCount,
+    /// An instance goes on after a write to this table has changed no row.
+    IgnoredRowCount(String),
+    /// A transaction reads this data under a lock, but from a snapshot that it took before it had the lock.
+    EarlySnapshot(String),
+    /// The job reads this data under a lock, and changes it before it takes that lock.
+    ChangeOutsideLock(String),
+    /// An instance reads this key and then deletes it, together with what the other has added in between.
+    DeleteAfterRead(String),
     /// Both instances obtain this lock at once.
     SharedLock(String),
     /// This statement takes a lock outside a transaction, so the lock ends with it.
@@ -316,6 +341,8 @@ pub struct Event {
     pub cycle_step: Option<usize>,
     /// Whether it is one of the few events that explain the damage.
     pub is_key: bool,
+    /// Whether it is the responsible read.
+    pub is_responsible: bool,
     /// The values of a stale read that differ from those of a serial run.
     pub stale_values: Vec<StaleValue>,
     /// The place at which the job's code has sent the request.

@@ -290,13 +290,9 @@ impl Search<'_> {
         for (turn, &(index, condition)) in conditions.iter().enumerate() {
             // The plan of a condition can depend on the trials of those before it.
             self.pending = conditions[turn..].iter().flat_map(|(_, later)| self.plan(*later, only)).collect();
-            // Whatever breaks under a weak condition would break under the stronger ones too. A caution such
-            // as `kill` is still tested, unless the job breaks without a fault and `--require` does not name
-            // it.
-            let is_moot = audit.failure().is_some_and(|failure| {
-                !condition.is_caution()
-                    || failure.condition == Condition::Order && !self.job.required.contains(&condition)
-            });
+            // Whatever breaks under a weak condition would break under the stronger ones too. A caution would
+            // only delay the report, unless `--require` names it.
+            let is_moot = audit.failure().is_some() && !self.job.required.contains(&condition);
             audit.results[index] = if only.is_some_and(|schedule| schedule.condition != condition) {
                 ConditionResult::not_tested(condition, "Only one schedule was run.")
             } else if is_moot {
@@ -369,7 +365,7 @@ impl Search<'_> {
             // The first search has shown whether the condition can be tested. Here, no work may be left to
             // take over.
             Scope::Decisive => {
-                ConditionResult::not_tested(condition, "It does not arise after earlier runs.")
+                ConditionResult::absent(condition, "It does not arise after earlier runs.")
             }
             _ => without_trials(condition, &self.profile, &self.server_info, self.time_skip),
         })

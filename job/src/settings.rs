@@ -6,6 +6,7 @@
 pub mod address;
 mod allowance;
 pub mod file;
+mod function;
 mod request;
 mod schedule;
 
@@ -18,6 +19,7 @@ use fencepost_reports::storage::Storage;
 
 use address::AddressPattern;
 pub use allowance::Allowance;
+pub(crate) use function::Language;
 pub use request::{CannedResponse, Preparation, Trigger, fill_placeholders, is_query};
 pub use schedule::{Schedule, Switches};
 
@@ -27,13 +29,14 @@ const PARALLEL_MAX: usize = 64;
 /// The settings of a job's audit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Job {
-    /// The shell command that runs the job once, or starts the service.
+    /// The shell command that runs the job once, or starts the service. For a function it starts the interpreter,
+    /// and can be empty.
     pub command: String,
-    /// The request that makes a service run the job.
+    /// The request that makes a service run the job, or the call of the function.
     pub request: Option<Trigger>,
     /// The command of a different job that competes with it.
     pub rival: Option<String>,
-    /// The request that triggers the rival.
+    /// The request or the call that triggers the rival.
     pub rival_request: Option<Trigger>,
     /// The steps that seed a service or log in to it, in order.
     pub preparations: Vec<Preparation>,
@@ -45,6 +48,8 @@ pub struct Job {
     pub(crate) schemas: Vec<String>,
     /// The shell command that prepares the data, after those files.
     pub(crate) setup: Option<String>,
+    /// The call of a function that does so instead. It is the first step, and has the name `setup`.
+    pub(crate) setup_step: Option<Preparation>,
     /// The variables that each receive the URL of a recording HTTP endpoint.
     pub endpoints: Vec<String>,
     /// The bodies with which those respond.
@@ -73,6 +78,8 @@ pub struct Job {
     pub(crate) writable_paths: Vec<String>,
     /// Whether the audit ends with its verdict, and tries no fix.
     pub(crate) skips_fixes: bool,
+    /// Whether it goes on trying fixes after one that works.
+    pub(crate) tries_all_fixes: bool,
     /// The number of experiments that run at once, or `None` to derive it from the number of processors.
     pub(crate) parallel: Option<usize>,
     /// The time after which the audit ends, even if schedules are left.
@@ -92,6 +99,7 @@ impl Default for Job {
             database: Storage::Postgres,
             schemas: Vec::new(),
             setup: None,
+            setup_step: None,
             endpoints: Vec::new(),
             ignored: Vec::new(),
             selected: Vec::new(),
@@ -108,6 +116,7 @@ impl Default for Job {
             preparations: Vec::new(),
             responses: Vec::new(),
             skips_fixes: false,
+            tries_all_fixes: false,
             parallel: None,
             budget: None,
             file: None,
@@ -120,6 +129,7 @@ impl Default for Job {
 #[allow(missing_docs, reason = "the fields of `Job` describe them")]
 pub enum Setting {
     Job,
+    Call,
     Request,
     Rival,
     RivalRequest,
@@ -141,14 +151,16 @@ pub enum Setting {
     AllowAddress,
     AllowWrite,
     NoFixes,
+    AllFixes,
     Parallel,
     Budget,
 }
 
 impl Setting {
     /// Every setting with its key, in the order of a file.
-    pub(crate) const KEYS: [(Setting, &'static str); 24] = [
+    pub(crate) const KEYS: [(Setting, &'static str); 26] = [
         (Setting::Job, "job"),
+        (Setting::Call, "call"),
         (Setting::Request, "request"),
         (Setting::Rival, "rival"),
         (Setting::RivalRequest, "rival_request"),
@@ -170,6 +182,7 @@ impl Setting {
         (Setting::AllowAddress, "allow_address"),
         (Setting::AllowWrite, "allow_write"),
         (Setting::NoFixes, "no_fixes"),
+        (Setting::AllFixes, "all_fixes"),
         (Setting::Parallel, "parallel"),
         (Setting::Budget, "budget"),
     ];
@@ -182,7 +195,7 @@ impl Setting {
 
     /// Returns `true` if its flag takes no value, and its key is `true` or `false`.
     pub(crate) fn is_switch(self) -> bool {
-        matches!(self, Setting::Isolate | Setting::NoFixes)
+        matches!(self, Setting::Isolate | Setting::NoFixes | Setting::AllFixes)
     }
 
     /// Returns `true` if it can have several values.
@@ -224,12 +237,35 @@ impl Job {
                 .parse::<bool>()
                 .map_err(|_| "this is neither true nor false\nwrite one of those, without quotes")
         };
+        // Beside a function, the rival and the setup can be functions too.
+        let call = function::parse(value).filter(|_| setting == Setting::Call || self.is_function());
         match setting {
             Setting::Job => self.command = text,
+            Setting::Call if self.is_web_service() => {
+                return Err("the job is already a service\nleave out the request".to_owned());
+            }
+            Setting::Call => {
+                let usage = "this names no function\n\
+                             for example: billing.tasks:charge in Python, or jobs/billing.js:charge in Node.js";
+                self.request = Some(call.ok_or(usage)??);
+            }
+            Setting::Request | Setting::RivalRequest | Setting::Header if self.is_function() => {
+                return Err("a function gets no request\nput its arguments after its name, and name a second one as the rival".to_owned());
+            }
             Setting::Request => self.request = Some(value.parse()?),
+            Setting::Rival if self.is_function() => {
+                (self.rival, self.rival_request) = (call.is_none().then_some(text), call.transpose()?);
+            }
             Setting::Rival => self.rival = Some(text),
             Setting::RivalRequest => self.rival_request = Some(value.parse()?),
-            Setting::Prepare => self.preparations.push(value.parse()?),
+            Setting::Prepare => match value.parse()? {
+                Preparation::Request(_, step) if step.is_call() != self.is_function() => {
+                    return Err("this step does not suit the job\n\
+                                prepare a function with functions or SQL, and a service with requests or SQL"
+                        .to_owned());
+                }
+                step => self.preparations.push(step),
+            },
             Setting::Header if value.contains(':') && !value.contains(char::is_control) => {
                 self.headers.push(text)
             }
@@ -245,7 +281,11 @@ impl Job {
                     storage.ok_or("a job's database is postgres or mysql\nRedis is always started")?;
             }
             Setting::Schema => self.schemas.push(text),
-            Setting::Setup => self.setup = Some(text),
+            Setting::Setup => {
+                self.setup = call.is_none().then_some(text);
+                self.setup_step =
+                    call.transpose()?.map(|call| Preparation::Request(Some("setup".to_owned()), call));
+            }
             Setting::Http
                 if value.chars().all(|character| character.is_ascii_alphanumeric() || character == '_') =>
             {
@@ -281,6 +321,7 @@ impl Job {
             }
             Setting::Isolate => self.isolation = Some(switch()?),
             Setting::NoFixes => self.skips_fixes = switch()?,
+            Setting::AllFixes => self.tries_all_fixes = switch()?,
             Setting::AllowAddress => self.allowed_addresses.push(value.trim().parse()?),
             Setting::AllowWrite => self.writable_paths.push(text),
         }
@@ -295,11 +336,16 @@ impl Job {
         let unless_default = |time: Duration, default: Duration| {
             Vec::from_iter((time != default).then(|| written_duration(nanos(time))))
         };
+        let text_of = |trigger: &Option<Trigger>, is_call: bool| {
+            trigger.as_ref().filter(|trigger| trigger.is_call() == is_call).map(Trigger::to_string)
+        };
         match setting {
-            Setting::Job => vec![self.command.clone()],
-            Setting::Request => self.request.iter().map(Trigger::to_string).collect(),
-            Setting::Rival => self.rival.iter().cloned().collect(),
-            Setting::RivalRequest => self.rival_request.iter().map(Trigger::to_string).collect(),
+            Setting::Job => Vec::from_iter(Some(self.command.clone()).filter(|line| !line.is_empty())),
+            Setting::Call => Vec::from_iter(text_of(&self.request, true)),
+            Setting::Request => Vec::from_iter(text_of(&self.request, false)),
+            Setting::Rival => Vec::from_iter(text_of(&self.rival_request, true).or(self.rival.clone())),
+            Setting::RivalRequest => Vec::from_iter(text_of(&self.rival_request, false)),
+            Setting::AllFixes => Vec::from_iter(self.tries_all_fixes.then(|| true.to_string())),
             Setting::Prepare => self.preparations.iter().map(Preparation::to_string).collect(),
             Setting::HttpResponse => self.responses.iter().map(CannedResponse::to_string).collect(),
             Setting::NoFixes => Vec::from_iter(self.skips_fixes.then(|| true.to_string())),
@@ -308,7 +354,10 @@ impl Job {
                 Vec::from_iter((self.database != default.database).then(|| self.database.name().to_owned()))
             }
             Setting::Schema => self.schemas.clone(),
-            Setting::Setup => self.setup.iter().cloned().collect(),
+            Setting::Setup => match &self.setup_step {
+                Some(Preparation::Request(_, call)) => vec![call.to_string()],
+                _ => self.setup.iter().cloned().collect(),
+            },
             Setting::Http => self.endpoints.clone(),
             Setting::Ignore => self.ignored.clone(),
             Setting::Only => self.selected.clone(),
@@ -334,6 +383,26 @@ impl Job {
     /// Returns `true` if the job must be watched, and may reach only the addresses that the user has allowed.
     pub(crate) fn is_isolated(&self) -> bool {
         self.isolation.unwrap_or(true)
+    }
+
+    /// Returns `true` if the job is a function.
+    pub(crate) fn is_function(&self) -> bool {
+        self.request.as_ref().is_some_and(Trigger::is_call)
+    }
+
+    /// Returns `true` if an HTTP request triggers the job.
+    pub(crate) fn is_web_service(&self) -> bool {
+        self.request.is_some() && !self.is_function()
+    }
+
+    /// Returns the steps that prepare a service or a function, in order.
+    pub(crate) fn steps(&self) -> impl Iterator<Item = &Preparation> {
+        self.setup_step.iter().chain(&self.preparations)
+    }
+
+    /// Returns the requests or calls of those steps, and then those of the job and its rival.
+    pub(crate) fn triggers(&self) -> impl Iterator<Item = &Trigger> {
+        self.steps().filter_map(Preparation::trigger).chain(&self.request).chain(&self.rival_request)
     }
 
     /// Returns the commands of the job, its rival, its setup and its checks.

@@ -273,7 +273,7 @@ impl<'c> Classifier<'c> {
         };
         // After a fault, a correct job does an idempotent task again, and its output says so. Only a response grants
         // something to a caller then.
-        let is_redelivery = self.has_fault && self.job.request.is_none();
+        let is_redelivery = self.has_fault && !self.job.is_web_service();
         leftovers.doubt(is_redelivery || self.job.allows(Allowance::RepeatedWork))
     }
 

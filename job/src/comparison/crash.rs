@@ -78,8 +78,8 @@ pub(crate) fn crash_of<'r>(
         _ if own_runs().any(|(_, serial)| ends_alike(serial)) => true,
         // A 4xx status is a deliberate refusal.
         Ending::Responded(Some(status)) => *status < 500,
-        // An exit code counts as a refusal if the requests show a reason for one.
-        Ending::Exited(Some(_)) => is_at_lock || exchanges.iter().any(is_rejected),
+        // An exit code or an exception counts as a refusal if the requests show a reason for one.
+        Ending::Exited(Some(_)) | Ending::Raised(_) => is_at_lock || exchanges.iter().any(is_rejected),
         _ => false,
     };
     // A framework may catch the error of its own cache and go on, and the job then refuses for its usual

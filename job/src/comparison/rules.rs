@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use fencepost_servers::wire::{Access, sql};
 
 use super::arithmetic::{adds_one, adds_up, is_regrouped, last_drawn_id, without_numbers};
-use super::difference::excess;
+use super::difference::{differences, excess};
 use super::normaliser::values_in;
 use super::participation::write_attempts;
 use super::profile::Profile;
@@ -43,6 +43,9 @@ pub(crate) enum Rule {
     /// Each instance has added at most one row that the job never reads, and their numbers have the serial
     /// sum. For example, two runs log 1 + 1 items instead of 2 + 0.
     SharesAddUp,
+    /// A record that the job never reads, and that even a run without work replaces, has another run's values. For
+    /// example, a status says that the last run handled 1 row instead of 0.
+    LastStatus,
     /// An instance that was refused its lock has only added a row that the job never reads, and that no
     /// serial run has. For example, it logs `skipped`.
     LoggedRefusal,
@@ -423,7 +426,25 @@ impl Mismatch<'_> {
         let may_be_partial_work = self.omitted_instances > 0
             && !is_written_when_idle
             && (self.repeats_work || self.is_interrupted());
-        if is_one_row_each && has_only_new_rows && adds_up(surplus) {
+        // The second run has changed nothing that the job reads, and has sent the new values as they are. So they
+        // describe that run, and neither sum up the data nor build on the old ones.
+        let is_sent = |value: &str| {
+            let mut writes = self.serial_runs[two_runs].exchanges.iter().filter(|sent| sent.mentions(place));
+            let words = Vec::from_iter(words_of(value));
+            writes.any(|sent| Vec::from_iter(words_of(&sent.text)).windows(words.len().max(1)).any(|own| own == words))
+        };
+        let is_replaced = |difference: &Difference| {
+            let idle_changes = differences(&self.data_of(&self.serial_runs[two_runs].state), &first_changes);
+            let is_same = |idle: &Difference| (&idle.name, &idle.row) == (&difference.name, &difference.row);
+            !difference.is_count && idle_changes.iter().any(|idle| is_same(idle) && !idle.is_count && is_sent(&idle.actual))
+        };
+        if is_written_when_idle
+            && second_changes.places().iter().all(|other| !self.is_read(other))
+            && self.differences.iter().filter(|difference| difference.place == place.name).all(is_replaced)
+        {
+            // As in `status_hash`.
+            Some(Rule::LastStatus)
+        } else if is_one_row_each && has_only_new_rows && adds_up(surplus) {
             // As in `run_log`.
             Some(Rule::SharesAddUp)
         } else if is_append_only

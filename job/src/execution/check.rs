@@ -62,7 +62,7 @@ fn failed_command(testbed: &Testbed<'_>, line: &str) -> Result<Option<String>, E
             .into()),
         Some(status) if status.success() => Ok(None),
         Some(status) => {
-            let last_line = host.output().pop().map(|line| format!(": {}", line.trim_end_matches('.')));
+            let last_line = host.output(0).pop().map(|line| format!(": {}", line.trim_end_matches('.')));
             Ok(Some(Ending::Exited(status.code()).describe() + &last_line.unwrap_or_default()))
         }
     }

@@ -12,6 +12,7 @@ use fencepost_servers::proxy::connect;
 use fencepost_servers::wire::http::{Parsed, Parser};
 use fencepost_servers::wire::uninterrupted;
 
+use super::call;
 use crate::record::Ending;
 use crate::settings::Trigger;
 
@@ -30,10 +31,12 @@ pub(crate) fn header_name(line: &str) -> String {
     line.split(':').next().unwrap_or_default().trim().to_lowercase()
 }
 
-/// Returns the response, or `None` if the service closes the connection or has not begun one within the
-/// `timeout`.
-pub(crate) fn send_request(port: u16, request: &Trigger, timeout: Option<Duration>) -> Option<Parsed> {
-    let Trigger { method, path, headers, body } = request;
+/// Returns the response, or `None` if the service closes the connection.
+pub(crate) fn send_request(port: u16, request: &Trigger) -> Option<Parsed> {
+    if request.is_call() {
+        return send_request(port, &call::request(request));
+    }
+    let Trigger { method, path, headers, body, .. } = request;
     let content_type =
         if body.starts_with(['{', '[']) { "application/json" } else { "application/x-www-form-urlencoded" };
     let defaults = [format!("Host: 127.0.0.1:{port}"), format!("Content-Type: {content_type}")];
@@ -45,7 +48,7 @@ pub(crate) fn send_request(port: u16, request: &Trigger, timeout: Option<Duratio
         body.len()
     );
     let mut stream = connect(port).ok()?;
-    stream.write_all(text.as_bytes()).and_then(|()| stream.set_read_timeout(timeout)).ok()?;
+    stream.write_all(text.as_bytes()).ok()?;
     let (mut bytes, mut chunk) = (Vec::new(), [0; 16 << 10]);
     while let Ok(length @ 1..) = uninterrupted(|| stream.read(&mut chunk)) {
         bytes.extend(&chunk[..length.min(RESPONSE_MAX - bytes.len())]);
@@ -63,8 +66,9 @@ pub(crate) fn ending_of(response: Option<&Parsed>) -> Ending {
     Ending::Responded(response.and_then(|response| response.start.get(..3)?.parse().ok()))
 }
 
-/// Returns the status and the start of the body, on one line.
-pub(crate) fn excerpt_of(Parsed { start, text, .. }: &Parsed, secrets: &Secrets) -> String {
+/// Returns the status and the start of the body on one line, or only the error if the response is to a call.
+pub(crate) fn excerpt_of(Parsed { start, text, .. }: &Parsed, is_call: bool, secrets: &Secrets) -> String {
+    let start = if is_call { "" } else { start };
     // Cutting or reflowing the text could change a secret, or separate it from its label.
     let mut body = if text.len() > QUOTED_BODY_MAX { String::new() } else { text.clone() };
     secrets.clone().redact_all(vec![&mut body]);
@@ -90,6 +94,6 @@ mod tests {
         secrets.learn_field("password", "Zq7x<9>Lm2k");
         let response =
             Parsed { start: "401".into(), text: "<p>Not Zq7x<9>Lm2k</p>".into(), ..Parsed::default() };
-        assert_eq!(excerpt_of(&response, &secrets), "401 Not ***");
+        assert_eq!(excerpt_of(&response, false, &secrets), "401 Not ***");
     }
 }

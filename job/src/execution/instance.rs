@@ -52,13 +52,13 @@ impl Host {
         connect(self.port.number).is_ok()
     }
 
-    /// Returns the last lines of its output. If it has exited, this first waits for the rest of that to be
-    /// read.
-    pub(crate) fn output(&self) -> Vec<String> {
+    /// Returns the last lines of its output after the first `start` bytes. If it has exited, this first waits for
+    /// the rest of that to be read.
+    pub(crate) fn output(&self, start: u64) -> Vec<String> {
         if self.process.reap().is_some() {
             self.process.tail.wait_for_end();
         }
-        self.process.tail.last_lines()
+        self.process.tail.last_lines_since(start)
     }
 
     pub(crate) fn port(&self) -> u16 {
@@ -69,7 +69,7 @@ impl Host {
     pub(crate) fn trigger(&self, request: Trigger) -> Result<PendingResponse> {
         let (pending, port) = (PendingResponse::default(), self.port());
         let response = Arc::clone(&pending);
-        background(move || _ = response.set(send_request(port, &request, None))).context("send a request")?;
+        background(move || _ = response.set(send_request(port, &request))).context("send a request")?;
         Ok(pending)
     }
 }

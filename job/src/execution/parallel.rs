@@ -6,14 +6,17 @@
 //!
 //! A trial of `wait` is mostly sleep. It is left to a lane, while the first testbed does other work.
 //!
+//! Starting a lane costs seconds, so by default none is started until the trials so far show that the rest will
+//! take longer than that.
+//!
 //! A lane only saves time. If it fails in any way, its work falls to the first testbed, which reports any
 //! error that occurs there too.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Condvar, Mutex, PoisonError};
+use std::sync::{Condvar, Mutex, OnceLock, PoisonError};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use fencepost_input::secrets::Secrets;
 use fencepost_servers::process::lock;
@@ -33,6 +36,8 @@ use crate::settings::Condition;
 /// The most experiments that run at once by default. Each lane starts a database, and two copies of a
 /// service.
 const DEFAULT_MAX: usize = 4;
+/// The time that the announced trials must be expected to take for lanes to be started by default.
+const WORK_MIN: Duration = Duration::from_secs(4);
 /// The interval at which the search checks for an interruption while it waits for a lane.
 const POLL: Duration = Duration::from_millis(50);
 
@@ -104,7 +109,11 @@ pub(crate) type SpareWork<'w, 'a> = &'w mut dyn FnMut(&mut Testbed<'a>, &Profile
 struct Parallel<'p, 'a> {
     testbed: &'p mut Testbed<'a>,
     shared: &'p Shared,
+    /// Starts the lanes, or is `None` if that has been done or there are to be none.
+    start_lanes: Option<&'p mut dyn FnMut(&mut Testbed<'a>)>,
     has_lanes: bool,
+    /// The times that trials have taken on the first testbed.
+    trial_times: Vec<Duration>,
     spare_work: Option<SpareWork<'p, 'a>>,
 }
 
@@ -139,20 +148,25 @@ impl<'a> Testbed<'a> {
     ) -> T {
         // Half of a trial is spent waiting, so there is work for one more than there are processors.
         let default = || thread::available_parallelism().map_or(1, |count| DEFAULT_MAX.min(count.get() + 1));
-        let wanted = if is_single { 0 } else { self.job.parallel.unwrap_or_else(default) - 1 };
-        let lane_count = if wanted > 0 && self.guard.admits_lanes() { wanted } else { 0 };
+        let lane_count = if is_single { 0 } else { self.job.parallel.unwrap_or_else(default) - 1 };
         loop {
             let was_selective = self.servers.tables.as_ref().is_some_and(|tables| !tables.watch.has_failed);
-            let blueprint = (lane_count > 0).then(|| self.blueprint()).transpose();
-            let (shared, original) = (Shared::default(), blueprint.as_ref().ok().and_then(Option::as_ref));
+            let (shared, blueprint) = (Shared::default(), OnceLock::new());
             let (result, reports) = thread::scope(|scope| {
-                let shared = &shared;
-                let start = |blueprint| scope.spawn(move || run_lane(blueprint, shared));
-                let lanes: Vec<_> = (0..lane_count).filter_map(|_| original.map(start)).collect();
+                let (shared, blueprint, mut lanes) = (&shared, &blueprint, Vec::new());
+                let mut start_lanes = |testbed: &mut Testbed<'a>| {
+                    if testbed.guard.admits_lanes()
+                        && let Ok(original) = blueprint.get_or_init(|| testbed.blueprint())
+                    {
+                        lanes.extend((0..lane_count).map(|_| scope.spawn(move || run_lane(original, shared))));
+                    }
+                };
                 let result = search(&mut Parallel {
                     testbed: self,
                     shared,
-                    has_lanes: !lanes.is_empty(),
+                    start_lanes: (lane_count > 0).then_some(&mut start_lanes),
+                    has_lanes: false,
+                    trial_times: Vec::new(),
                     spare_work: Some(&mut *spare_work),
                 });
                 let join = |lane: thread::ScopedJoinHandle<'_, _>| {
@@ -162,7 +176,7 @@ impl<'a> Testbed<'a> {
             });
 
             let errors = reports.iter().filter_map(|report| report.error.as_ref());
-            if errors.chain(blueprint.as_ref().err()).any(|error| !matches!(error, Error::Interrupted))
+            if errors.chain(blueprint.get().and_then(|result| result.as_ref().err())).any(|error| !matches!(error, Error::Interrupted))
                 && self.job.parallel.is_some()
                 && !std::mem::replace(&mut self.has_lost_lane, true)
             {
@@ -254,7 +268,10 @@ impl Runner for Parallel<'_, '_> {
                 queue.waiting.retain(|other| other.key() != key);
                 queue.started.insert(key);
                 drop(queue);
-                return self.testbed.trial(profile, experiment);
+                let started = Instant::now();
+                let trial = self.testbed.trial(profile, experiment);
+                self.trial_times.push(started.elapsed());
+                return trial;
             }
 
             // A lane has it, so this testbed is free for the next one.
@@ -277,6 +294,16 @@ impl Runner for Parallel<'_, '_> {
     }
 
     fn expect(&mut self, profile: &Profile, experiments: Vec<Experiment>) {
+        // The median ignores the few trials that have to start a service again.
+        self.trial_times.sort();
+        let usual = self.trial_times.get(self.trial_times.len() / 2).copied().unwrap_or_default();
+        let is_worth_it = self.testbed.job.parallel.is_some()
+            || experiments.iter().filter(|experiment| is_wait(experiment)).count() > 1
+            || usual * experiments.len() as u32 > WORK_MIN;
+        if let Some(start_lanes) = self.start_lanes.take_if(|_| is_worth_it) {
+            start_lanes(self.testbed);
+            self.has_lanes = true;
+        }
         if !self.has_lanes {
             return;
         }

@@ -65,7 +65,7 @@ pub(crate) struct PreparationStep<'j> {
 /// Returns the steps of the preparation, in order.
 pub(crate) fn preparation_steps(job: &Job) -> Vec<PreparationStep<'_>> {
     let (mut personal, mut steps) = (BUILT_IN.to_vec(), Vec::new());
-    for step in &job.preparations {
+    for step in job.steps() {
         let is_personal = uses(&step.to_string(), &personal);
         if let (Preparation::Request(Some(name), _), true) = (step, is_personal) {
             personal.push(name);
@@ -79,13 +79,17 @@ pub(crate) fn preparation_steps(job: &Job) -> Vec<PreparationStep<'_>> {
 pub(crate) fn has_placeholders(job: &Job) -> bool {
     let settings = [
         Setting::Job,
+        Setting::Call,
+        Setting::Setup,
         Setting::Rival,
         Setting::Request,
         Setting::RivalRequest,
         Setting::Header,
         Setting::Prepare,
     ];
-    settings.into_iter().flat_map(|setting| job.values(setting)).any(|text| uses(&text, &BUILT_IN))
+    // A setup command runs once, as it is.
+    let is_filled = |setting: &Setting| *setting != Setting::Setup || job.setup.is_none();
+    settings.into_iter().filter(is_filled).flat_map(|setting| job.values(setting)).any(|text| uses(&text, &BUILT_IN))
 }
 
 /// The values and the session of one instance, as a client of a service.
@@ -184,7 +188,7 @@ impl Identity {
             let response = self.responses.get(source);
             let value = self.built_in(name).or_else(|| value_in(response?, path.trim_start_matches('.')));
             // Without any preparation, braces can only be the request's own data.
-            if value.is_none() && !job.preparations.is_empty() {
+            if value.is_none() && job.steps().next().is_some() {
                 let known = match response {
                     Some(response) => paths_in(&response.body, source),
                     None => BUILT_IN
@@ -233,7 +237,7 @@ impl Identity {
         let link = pattern!(r"^\{\{.*?\}\}").find(&template.path).map_or("", |found| found.as_str());
         let path =
             self.fill(link, job, &path_of_link)? + &self.fill(&template.path[link.len()..], job, &in_url)?;
-        if !path.starts_with('/') {
+        if !path.starts_with('/') && !template.is_call() {
             return Err(format!(
                 "{link} begins a path, but its value is neither a URL nor a path that begins with /\n\
                  write the start of the path before it"
@@ -241,6 +245,7 @@ impl Identity {
         }
         Ok(Trigger {
             method: template.method.clone(),
+            language: template.language,
             path,
             headers,
             body: self.fill(

@@ -18,6 +18,7 @@ use fencepost_input::pattern::pattern;
 use fencepost_servers::process::{self, poll};
 use fencepost_servers::wire::http::Parsed;
 
+use super::call;
 use super::check::failed_check;
 use super::client::{ending_of, excerpt_of};
 use super::idle::IdleDetector;
@@ -88,8 +89,10 @@ struct Instance {
     host: Option<Rc<Host>>,
     /// The response to its request, if the program is a service.
     response: Option<PendingResponse>,
+    /// The length of its host's output before it began, if the program is a function.
+    call_output: Option<u64>,
     ending: Option<(Ending, Timestamp)>,
-    /// Its response, or the last lines of its output that are no log entries, once it has succeeded.
+    /// Its response and the last lines of its own output that are no log entries, once it has succeeded.
     answer: Vec<String>,
 }
 
@@ -157,6 +160,7 @@ impl<'r, 'a> Run<'r, 'a> {
             client,
             host: None,
             response: None,
+            call_output: None,
             ending: None,
             answer: Vec::new(),
         });
@@ -176,6 +180,7 @@ impl<'r, 'a> Run<'r, 'a> {
         let (line, request) = self.testbed.program(instance.program);
         let host = match request.zip(self.testbed.service(instance.client)) {
             Some((request, service)) => {
+                instance.call_output = request.is_call().then(|| service.process.tail.total());
                 instance.response =
                     Some(service.trigger(self.testbed.request_of(instance.program, request)?)?);
                 service
@@ -196,15 +201,17 @@ impl<'r, 'a> Run<'r, 'a> {
     }
 
     pub(crate) fn output(&self, index: usize) -> Vec<String> {
-        self.instances[index].host.iter().flat_map(|host| host.output()).collect()
+        let Instance { host, call_output, .. } = &self.instances[index];
+        host.iter().flat_map(|host| host.output(call_output.unwrap_or(0))).collect()
     }
 
     /// Returns the status and the start of the body with which a service has refused an instance's request.
     pub(crate) fn refusal(&self, index: usize) -> Option<String> {
-        let response = self.instances[index].response.as_ref()?.get()?.as_ref();
+        let Instance { response, call_output, .. } = &self.instances[index];
+        let response = response.as_ref()?.get()?.as_ref();
         response
             .filter(|_| !ending_of(response).is_success())
-            .map(|response| excerpt_of(response, self.testbed.secrets))
+            .map(|response| excerpt_of(response, call_output.is_some(), self.testbed.secrets))
     }
 
     /// Records that an instance has ended by itself, unless that is known already.
@@ -217,17 +224,16 @@ impl<'r, 'a> Run<'r, 'a> {
             pattern!(r"\b(?:TRACE|DEBUG|INFO|NOTICE|WARN|WARNING)\b|^\W*(?:[\d/-]{8,10}[ T])?\d\d:\d\d:\d\d|\W(?:level|severity)\W")
                 .is_match(line)
         };
-        self.instances[index].answer = match &self.instances[index].response {
-            _ if !ending.is_success() => Vec::new(),
-            Some(response) => Vec::from_iter(
-                response
-                    .get()
-                    .into_iter()
-                    .flatten()
-                    .map(|Parsed { start, text, .. }| format!("{start} {}", shorten(text, ANSWER_WIDTH))),
-            ),
-            None => self.output(index).into_iter().filter(|line| !is_log_entry(line)).collect(),
-        };
+        let Instance { host, response, call_output, .. } = &self.instances[index];
+        if let Some((host, start)) = host.as_ref().zip(*call_output).filter(|_| ending.is_answer()) {
+            call::await_output(&host.process.tail, start);
+        }
+        let body = response.iter().filter_map(|response| response.get()?.as_ref());
+        let body = body.map(|Parsed { start, text, .. }| format!("{start} {}", shorten(text, ANSWER_WIDTH)));
+        // The output of a web service is only its log.
+        let output = (response.is_none() || call_output.is_some()).then(|| self.output(index));
+        let lines = output.into_iter().flatten().filter(|line| !is_log_entry(line));
+        self.instances[index].answer = body.chain(lines).filter(|_| ending.is_success()).collect();
         self.instances[index].ending = Some((ending, time));
     }
 
@@ -378,7 +384,7 @@ impl<'r, 'a> Run<'r, 'a> {
             let Some(host) = instance.host.take() else { continue };
             // A service is kept for the next run if it has responded, unless a fault has broken its
             // connections.
-            let is_reusable = matches!(instance.ending, Some((Ending::Responded(Some(_)), _)))
+            let is_reusable = instance.ending.as_ref().is_some_and(|(ending, _)| ending.is_answer())
                 && !(has_broken_connection && index == A);
             if !is_reusable {
                 self.testbed.servers.disconnect(instance.client);

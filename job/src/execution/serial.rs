@@ -36,7 +36,9 @@ pub(crate) fn run_serially(
     purpose: Purpose,
 ) -> Result<Vec<SerialRun>, Abort> {
     let turns = run_once(testbed, order, purpose)?;
-    let last = turns.last().filter(|_| purpose == Purpose::WarmUp);
+    // The wait takes real time, and a fix or a second search on the same data changes nothing about it.
+    let is_new = purpose == Purpose::WarmUp && testbed.watched_orders.insert((order.clone(), testbed.is_equal));
+    let last = turns.last().filter(|_| is_new);
     let Some(delay) = last.map(|turn| late_work(testbed, &turn.state)).transpose()?.flatten() else {
         return Ok(turns);
     };

@@ -20,6 +20,7 @@ use std::time::{Duration, Instant};
 use fencepost_input::secrets::Secrets;
 use fencepost_servers::process::{self, poll};
 
+use super::call;
 use super::instance::Host;
 use super::placeholder::Identity;
 use super::stacks::Sampler;
@@ -74,6 +75,8 @@ pub(crate) struct Testbed<'a> {
     pub(crate) has_unknown_channel: bool,
     /// Each program that is a service, with whether a request to it on the prepared data has succeeded.
     pub(super) first_responses: BTreeSet<(Program, bool)>,
+    /// The orders after which the current data has been watched for late work, with the value of `is_equal`.
+    pub(super) watched_orders: BTreeSet<(Order, bool)>,
     /// The values of the placeholders for the job and for its rival.
     identities: [Identity; 2],
     /// Whether both get the first of those identities.
@@ -136,6 +139,7 @@ impl<'a> Testbed<'a> {
             },
             has_unknown_channel: false,
             first_responses: BTreeSet::new(),
+            watched_orders: BTreeSet::new(),
             identities: [1, 2].map(Identity::new),
             is_equal: false,
             first_runs: None,
@@ -194,6 +198,7 @@ impl<'a> Testbed<'a> {
 
     /// Makes the current data and files the prepared ones.
     fn save(&mut self) -> Result<(), Error> {
+        self.watched_orders.clear();
         self.check_paths();
         self.workspace.save()?;
         Ok(self.servers.save()?)
@@ -222,7 +227,7 @@ impl<'a> Testbed<'a> {
             JOB => (&job.command, job.request.as_ref()),
             _ => (job.rival.as_ref().unwrap_or(&job.command), job.rival_request.as_ref()),
         };
-        (self.identity(program).command(line), request)
+        (call::command(&self.identity(program).command(line), request), request)
     }
 
     /// Returns `true` if a program runs for each request to it, instead of once for each process.
@@ -231,11 +236,12 @@ impl<'a> Testbed<'a> {
         request.is_some()
     }
 
-    /// Returns `true` if a service has both accepted and refused the same request on the same data.
-    pub(crate) fn has_stateful_service(&self) -> bool {
-        self.first_responses
-            .iter()
-            .any(|&(program, succeeded)| self.first_responses.contains(&(program, !succeeded)))
+    /// Returns `true` if the memory of a service may be why it could not be tested: it has both accepted and refused
+    /// the same request on the same data, or it is a function, which can return without its work.
+    pub(crate) fn may_have_stateful_service(&self) -> bool {
+        self.first_responses.iter().any(|&(program, succeeded)| {
+            succeeded && (self.job.is_function() || self.first_responses.contains(&(program, false)))
+        })
     }
 
     /// Returns the program that the second of two instances runs.
@@ -276,6 +282,7 @@ impl<'a> Testbed<'a> {
             self.refuses_tls_in_url,
             &self.guard.outranking,
         )?;
+        command.envs(call::HOSTS.into_iter().filter(|_| self.job.is_function()));
         self.sampler.iter().for_each(|sampler| sampler.prepare(&mut command));
         Ok(Host::spawn(name, command, self.guard)?)
     }
@@ -318,9 +325,7 @@ impl<'a> Testbed<'a> {
             }
         }
         self.guard.set_actor(Actor::Job);
-        // A service may create its tables when it starts.
-        self.start_services()?;
-        self.prepare_service()?;
+        self.run_steps()?;
         self.add_constraint()?;
         self.save()
     }

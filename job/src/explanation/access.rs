@@ -47,6 +47,8 @@ pub(crate) enum Term {
     Above(String, bool),
     /// A range overlaps a given one.
     Overlaps(String),
+    /// Any other comparison by order or by overlap.
+    Range,
     /// A test that is the same in each call, such as `deleted_at IS NULL`.
     Filter(String),
     /// Any other test, or a join.

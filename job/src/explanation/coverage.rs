@@ -44,7 +44,7 @@ pub(crate) fn describe_coverage(audit: &mut JobAudit, profile: &Profile, serial_
         let exchanges: Vec<_> = profile.traces[turn].exchanges.iter().collect();
         writes(&exchanges, profile)
     });
-    if job.request.is_some() && !job.has_rival() && !first_writes.is_subset(&second_writes) {
+    if job.is_web_service() && !job.has_rival() && !first_writes.is_subset(&second_writes) {
         *variety = Variety::Duplicate;
     }
     // A stale allowance would hide the return of a defect.

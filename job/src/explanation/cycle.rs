@@ -27,7 +27,7 @@ use crate::comparison::profile::Profile;
 use crate::record::exchange::{Exchange, Server, commits, transaction_before, words_of};
 use crate::record::state::Place;
 use crate::record::{A, Record, Timestamp};
-use crate::result::Difference;
+use crate::result::{Difference, NoLine};
 use crate::result::fix::Anomaly;
 
 /// The most requests of one fingerprint that are examined at each end of an instance's run. The search for
@@ -42,8 +42,10 @@ pub(crate) enum Basis {
     Names,
     /// An experiment has shown this read to be responsible.
     Read(StaleAnswer),
-    /// No read has been shown to be.
-    Nothing,
+    /// No read has been shown to be, for this reason.
+    Nothing(NoLine),
+    /// The failure is of a kind that needs no stale read.
+    NoRace,
 }
 
 /// A read or a write in a run.
@@ -82,6 +84,8 @@ pub(crate) struct History<'r> {
     pub(crate) operations: Vec<Operation<'r>>,
     differences: Vec<Difference>,
     basis: &'r Basis,
+    /// Whether no instance has written to the damaged data, although serial runs do.
+    lacks_write: bool,
     /// The pattern of the place of each difference. A large batch compares those millions of times.
     patterns: BTreeMap<String, String>,
 }
@@ -171,13 +175,19 @@ impl<'r> History<'r> {
             let name = difference.place.split(" at ").next()?.to_owned();
             Some((difference.place.clone(), Place { server, name }.bare_name()))
         };
-        History {
+        let mut history = History {
             record,
+            lacks_write: false,
             operations,
             differences: differences.to_vec(),
             basis,
             patterns: differences.iter().filter_map(pattern_of).collect(),
-        }
+        };
+        let mut serial = profile.traces.iter().flat_map(|trace| &trace.exchanges);
+        let names_damage = |sent: &Exchange| history.patterns.values().any(|name| sent.names.contains(name));
+        history.lacks_write = serial.any(|sent| profile.has_written(sent) && names_damage(sent))
+            && !history.writes().any(|write| history.is_damaged(write));
+        history
     }
 
     /// Returns the writes that have taken effect.
@@ -310,9 +320,9 @@ impl<'r> History<'r> {
         self.deadlock().filter(|_| self.differences.is_empty()).or_else(|| match self.basis {
             Basis::Names => self.best_race(|_| true),
             Basis::Read(StaleAnswer { index, .. }) => {
-                self.best_race(|read| read == *index).or_else(|| self.plain_race(*index))
+                self.best_race(|read| read == *index && !self.lacks_write).or_else(|| self.plain_race(*index))
             }
-            Basis::Nothing => None,
+            Basis::Nothing(_) | Basis::NoRace => None,
         })
     }
 
@@ -329,15 +339,18 @@ impl<'r> History<'r> {
     }
 
     /// Returns the race of a responsible read whose cycle the names do not show, as when it reads a view. Its
-    /// `write` is the `act` if even the missed write is unknown.
+    /// `write` is the `act` if even the missed write is unknown, and its `act` is the read if the damage is work that
+    /// the reader has left out.
     fn plain_race(&self, index: usize) -> Option<Race<'_>> {
         let stale = self.stale_reads().into_iter().find(|stale| stale.read.index == index);
         let first = self.operations.iter().find(|read| read.index == index && read.access.verb == Verb::Read);
         let read = stale.map(|stale| stale.read).or(first)?;
         let later = self.writes().filter(|act| act.sent.instance == read.sent.instance && act.index >= index);
-        let act = later.min_by_key(|act| !self.is_damaged(act))?;
+        let act = later.min_by_key(|act| !self.is_damaged(act)).filter(|_| !self.lacks_write);
+        let anomaly = if act.is_some() { Anomaly::IndirectCheckThenAct } else { Anomaly::LostWork };
+        let act = act.unwrap_or(read);
         Some(Race {
-            anomaly: Anomaly::IndirectCheckThenAct,
+            anomaly,
             read,
             write: stale.map_or(act, |stale| stale.write),
             act,
@@ -406,7 +419,13 @@ impl<'r> History<'r> {
 /// Returns `true` for a read that finds no row with some values, or that finds the highest number in use.
 fn is_test_for_absence(read: &Operation<'_>) -> bool {
     let DataAccess { terms, aggregates, .. } = &read.access;
-    terms.iter().all(|term| matches!(term, Term::Equal(..) | Term::Filter(_)))
-        && (aggregates.contains_key("max")
-            || read.finds_nothing() && aggregates.keys().all(|name| name == "count"))
+    let is_exact = |term: &Term| matches!(term, Term::Equal(..) | Term::Filter(_));
+    match aggregates.contains_key("max") {
+        true => terms.iter().all(is_exact),
+        false => {
+            terms.iter().all(|term| is_exact(term) || *term == Term::Other)
+                && read.finds_nothing()
+                && aggregates.keys().all(|name| name == "count")
+        }
+    }
 }

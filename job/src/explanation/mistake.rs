@@ -29,43 +29,49 @@ pub(crate) fn find_mistake(
     schedule: Schedule,
     expiry: Option<&Expiry>,
     differences: &[Difference],
-) -> Option<Mistake> {
+) -> Option<Named> {
     let trace = profile.trace(schedule);
-    let evidence = Evidence { record: history.record, profile, trace, stop: schedule.stop, race };
+    let evidence = Evidence { history, record: history.record, profile, trace, stop: schedule.stop, race };
     let repeats_call = differences
         .iter()
         .any(|difference| difference.storage == Storage::Http && difference.harm == Harm::Doubled);
-    let unkeyed = repeats_call.then_some(Mistake::NoIdempotencyKey);
+    let plain = |mistake| Named { mistake, requests: Vec::new() };
+    let with_locks = |mistake| Named { mistake, requests: evidence.first_acquires() };
+    let unkeyed = || repeats_call.then(|| plain(Mistake::NoIdempotencyKey));
     match schedule.condition {
         Condition::Order | Condition::Wait => {
             // No fault was injected, so the locking itself is wrong. The first match wins: what an instance
             // was seen to do in the trial precedes what is only inferred from the shape of the job.
-            (evidence.ignored_refusal().or_else(|| evidence.ignored_row_count(differences)))
-                .or_else(|| Some(ineffective_lock(history, race?)?.mistake))
-                .or_else(|| evidence.misplaced_release())
-                .or_else(|| evidence.mismatched_locks())
+            (evidence.ignored_refusal().map(with_locks).or_else(|| evidence.ignored_row_count(differences)))
+                .or_else(|| ineffective_lock(history, race?))
+                .or_else(|| evidence.misplaced_release().map(plain))
+                .or_else(|| evidence.mismatched_locks().map(with_locks))
                 .or_else(|| evidence.early_read())
-                .or_else(|| Some(early_invalidation(history, race?)?.mistake))
-                .or_else(|| evidence.lacks_lock().then_some(Mistake::NoLock))
+                .or_else(|| evidence.bypassed_lock())
+                .or_else(|| early_invalidation(history, race?))
+                .or_else(|| delete_after_read(race?).map(plain))
+                .or_else(|| evidence.lacks_lock().then(|| plain(Mistake::NoLock)))
         }
         Condition::Expiry => {
             // A job that ignores a rejected write already has a fence, and no fence stops a call. So the lack
             // of a fence comes last.
             let unfenced =
-                || Some(Mistake::NoFence(expiry.filter(|_| evidence.has_late_write())?.name.clone()));
-            evidence.ignored_row_count(differences).or(unkeyed).or_else(unfenced)
+                || Some(plain(Mistake::NoFence(expiry.filter(|_| evidence.has_late_write())?.name.clone())));
+            evidence.ignored_row_count(differences).or_else(unkeyed).or_else(unfenced)
         }
         // A write on the lock's own connection would have failed with it.
-        Condition::Session => unkeyed.or_else(|| {
+        Condition::Session => unkeyed().or_else(|| {
             let lock = trace.locks().find(|lock| lock.is_of_session());
-            Some(Mistake::OtherConnection(lock.map_or("the row lock".to_owned(), |lock| lock.name.clone())))
+            let name = lock.map_or("the row lock".to_owned(), |lock| lock.name.clone());
+            Some(with_locks(Mistake::OtherConnection(name)))
         }),
-        Condition::Kill | Condition::LostResponse | Condition::Errors => unkeyed,
+        Condition::Kill | Condition::LostResponse | Condition::Errors => unkeyed(),
     }
 }
 
 /// A failed trial, and the knowledge of the job that is needed to read it.
 struct Evidence<'e> {
+    history: &'e History<'e>,
     record: &'e Record,
     profile: &'e Profile,
     /// The requests of A when it runs alone.
@@ -75,15 +81,15 @@ struct Evidence<'e> {
     race: Option<Race<'e>>,
 }
 
-/// A request that was meant to protect the data of a race, and has not.
-pub(crate) struct FutileRequest {
-    /// The index of its exchange in the record.
-    pub(crate) index: usize,
+/// A mistake, and the requests that show it.
+pub(crate) struct Named {
     pub(crate) mistake: Mistake,
+    /// The indices in the record of those that its sentence mentions, and the race's story may not.
+    pub(crate) requests: Vec<usize>,
 }
 
 /// Returns the last locking query up to the read of a race, if its lock has ended with it or covers no row.
-pub(crate) fn ineffective_lock(history: &History<'_>, Race { read, .. }: Race<'_>) -> Option<FutileRequest> {
+pub(crate) fn ineffective_lock(history: &History<'_>, Race { read, .. }: Race<'_>) -> Option<Named> {
     let exchanges = &history.record.exchanges;
     let earlier = (0..=read.index).rev().map(|index| (index, &exchanges[index]));
     // A lock before an earlier write or commit belongs to other work, such as a middleware's.
@@ -108,29 +114,32 @@ pub(crate) fn ineffective_lock(history: &History<'_>, Race { read, .. }: Race<'_
             Mistake::LockWithoutTransaction(lock.names.iter().find(|name| name.contains("advisory"))?.clone())
         }
     };
-    Some(FutileRequest { index, mistake })
+    Some(Named { mistake, requests: vec![index] })
 }
 
 /// Detects a key that one instance deletes before its commit, and that the other then fills from the old data.
-pub(crate) fn early_invalidation(
-    history: &History<'_>,
-    Race { read, write, act, .. }: Race<'_>,
-) -> Option<FutileRequest> {
+fn early_invalidation(history: &History<'_>, Race { read, write, act, .. }: Race<'_>) -> Option<Named> {
     let deletes_key = |sent: &Exchange| {
-        let mut words = sent.text.split(' ');
-        sent.instance == write.sent.instance
-            && sent.granted < write.committed
-            && words.next().is_some_and(|command| ["DEL", "UNLINK"].contains(&&*command.to_uppercase()))
-            && words.any(|key| key == act.access.place)
+        sent.instance == write.sent.instance && sent.granted < write.committed && deletes(sent, &act.access.place)
     };
     let fills_cache =
         read.sent.server.is_database() && (act.sent.server, act.access.verb) == (Server::Redis, Verb::Change);
     let offset =
         history.record.exchanges[write.index..].iter().position(deletes_key).filter(|_| fills_cache)?;
-    Some(FutileRequest {
-        index: write.index + offset,
-        mistake: Mistake::EarlyInvalidation(act.access.place.clone()),
-    })
+    Some(Named { mistake: Mistake::EarlyInvalidation(act.access.place.clone()), requests: vec![write.index + offset] })
+}
+
+/// Detects a key to which one instance adds, between the other's read of it and its deletion.
+fn delete_after_read(Race { read, write, act, .. }: Race<'_>) -> Option<Mistake> {
+    let key = &read.access.place;
+    (deletes(act.sent, key) && !deletes(write.sent, key) && write.index < act.index)
+        .then(|| Mistake::DeleteAfterRead(key.clone()))
+}
+
+fn deletes(sent: &Exchange, key: &str) -> bool {
+    let mut words = sent.text.split(' ');
+    words.next().is_some_and(|command| ["DEL", "UNLINK"].contains(&&*command.to_uppercase()))
+        && words.any(|word| word == key)
 }
 
 /// Returns the key of a Redis lock, or else the statement that takes a lock.
@@ -167,6 +176,16 @@ impl Evidence<'_> {
             .find(|sent| self.profile.acquires.has_succeeded(sent) && takes_lock(sent))
     }
 
+    /// Returns the index of each instance's first attempt at a lock.
+    fn first_acquires(&self) -> Vec<usize> {
+        let first = |instance| {
+            let is_attempt = |sent: &Exchange| sent.instance == instance && self.profile.acquires.contains(sent);
+            let is_it = |sent: &Exchange| self.grant(instance).map_or(is_attempt(sent), |grant| std::ptr::eq(grant, sent));
+            self.record.exchanges.iter().position(is_it)
+        };
+        [A, B].into_iter().filter_map(first).collect()
+    }
+
     /// Returns `true` if a write of A has taken effect after its pause.
     fn has_late_write(&self) -> bool {
         let exchanges = self.record.of(A);
@@ -192,7 +211,7 @@ impl Evidence<'_> {
     }
 
     /// Detects an instance whose write has matched no row, and that has gone on as if it had matched one.
-    fn ignored_row_count(&self, differences: &[Difference]) -> Option<Mistake> {
+    fn ignored_row_count(&self, differences: &[Difference]) -> Option<Named> {
         // No rollback takes back a call or a message that came before the write.
         let can_roll_back = differences.iter().all(Difference::is_stored);
         // Even without a rival, a loop can end with such a write, or an insert can find that its row exists.
@@ -211,7 +230,7 @@ impl Evidence<'_> {
         let goes_on = |instance| {
             let exchanges = self.record.of(instance);
             let committed: Vec<_> = committed(&exchanges).collect();
-            let Some(index) = committed.iter().rposition(|sent| is_rejected(sent)) else { return false };
+            let index = committed.iter().rposition(|sent| is_rejected(sent))?;
             let rejected = &committed[index].id.fingerprint;
             let later = &committed[index + 1..];
             // A job that reacts sends a request that no serial run has, tries again, or makes a write that
@@ -231,9 +250,13 @@ impl Evidence<'_> {
             let wrongly_succeeds =
                 can_roll_back && self.record.has_succeeded(instance) && !self.guards_write(rejected);
             let writes_again = later.iter().any(|sent| self.profile.has_written(sent));
-            shows_no_reaction && (wrongly_succeeds || writes_again)
+            (shows_no_reaction && (wrongly_succeeds || writes_again)).then_some(committed[index])
         };
-        [A, B].into_iter().any(goes_on).then_some(Mistake::IgnoredRowCount)
+        let write = [A, B].into_iter().find_map(goes_on)?;
+        let index = self.record.exchanges.iter().position(|sent| std::ptr::eq(sent, write))?;
+        let mut accesses = self.history.operations.iter().filter(|own| own.index == index && own.access.verb != Verb::Read);
+        let table = accesses.next().map_or("a table", |own| &own.access.place);
+        Some(Named { mistake: Mistake::IgnoredRowCount(table.to_owned()), requests: vec![index] })
     }
 
     /// Returns `true` if another write follows the last one with this fingerprint when the job runs alone. An
@@ -308,32 +331,46 @@ impl Evidence<'_> {
         }
     }
 
-    /// Detects a lock that both instances take, and that the reader of the race takes only between its read and
-    /// the write that relies on it.
-    fn early_read(&self) -> Option<Mistake> {
-        let Race { read, act, .. } = self.race?;
-        let exchanges = &self.record.exchanges;
+    /// Returns the index of the other instance's request for the same lock, if the request at `index` has taken one
+    /// that still holds at the request `until`.
+    fn shared_lock(&self, index: usize, until: usize) -> Option<usize> {
+        let (exchanges, lock) = (&self.record.exchanges, &self.record.exchanges[index]);
         let is_lock = |sent: &Exchange| {
-            let locks_a_row = sent.locks_rows() && sent.summary.answer != Answer::Nothing;
+            // With `SKIP LOCKED`, the same statement locks another row for each instance.
+            let locks_a_row = sent.locks_rows() && sent.summary.answer != Answer::Nothing && !sent.names.contains("skip");
             self.profile.acquires.has_succeeded(sent) || locks_a_row && sent.summary.is_in_transaction
         };
-        let is_shared = |lock: &Exchange| {
-            exchanges.iter().any(|other| {
-                other.instance != lock.instance && lock_of(other) == lock_of(lock) && is_lock(other)
-            })
-        };
         // A row lock ends with its transaction.
-        let lasts = |lock: &Exchange| {
-            !lock.locks_rows()
-                || !act.sent.server.is_database()
-                || transaction_before(exchanges, act.index).any(|sent| std::ptr::eq(sent, lock))
+        let lasts = !lock.locks_rows()
+            || !exchanges[until].server.is_database()
+            || transaction_before(exchanges, until).any(|sent| std::ptr::eq(sent, lock));
+        let is_same = |other: &Exchange| other.instance != lock.instance && lock_of(other) == lock_of(lock) && is_lock(other);
+        exchanges.iter().position(is_same).filter(|_| lock.instance == exchanges[until].instance && is_lock(lock) && lasts)
+    }
+
+    /// Detects a lock that both instances take, and that the reader of the race takes only between its read and
+    /// the write that relies on it.
+    fn early_read(&self) -> Option<Named> {
+        let Race { read, act, .. } = self.race?;
+        let lock = (read.index + 1..act.index).find(|index| self.shared_lock(*index, act.index).is_some())?;
+        Some(Named { mistake: Mistake::ReadBeforeLock(read.access.place.clone()), requests: vec![lock] })
+    }
+
+    /// Detects a read that is stale although its instance holds a lock that both take.
+    fn bypassed_lock(&self) -> Option<Named> {
+        let Race { read, write, .. } = self.race.filter(|race| race.read.sent.instance != race.write.sent.instance)?;
+        let is_released = |sent: &Exchange| sent.instance == read.sent.instance && self.profile.releases.contains(sent);
+        let mut earlier = (0..read.index).rev().take_while(|index| !is_released(&self.record.exchanges[*index]));
+        let (lock, other) = earlier.find_map(|index| Some((index, self.shared_lock(index, read.index)?)))?;
+        let data = read.access.place.clone();
+        let (mistake, requests) = if write.index < other {
+            (Mistake::ChangeOutsideLock(data), vec![lock, other])
+        } else if read.sent.reads_snapshot() && write.committed < read.sent.granted {
+            (Mistake::EarlySnapshot(data), vec![lock])
+        } else {
+            return None;
         };
-        let mut between = exchanges[..act.index].iter().skip(read.index + 1);
-        between
-            .any(|sent| {
-                sent.instance == read.sent.instance && is_lock(sent) && is_shared(sent) && lasts(sent)
-            })
-            .then(|| Mistake::ReadBeforeLock(read.access.place.clone()))
+        Some(Named { mistake, requests })
     }
 
     /// Returns `true` if no serial run takes anything that keeps a rival out, not even a row lock.

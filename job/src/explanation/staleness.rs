@@ -10,7 +10,7 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_servers::wire::returned::{Returned, UNREAD};
+use fencepost_servers::wire::returned::Returned;
 
 use super::access::Verb;
 use super::cycle::{History, Operation};
@@ -21,19 +21,19 @@ use crate::result::StaleValue;
 /// The most values that are shown of one read.
 const VALUES_MAX: usize = 3;
 
-/// A read whose answer is not the one that it gets once the other instance has finished.
+/// A read whose answer may not be the one that it gets once the other instance has finished.
 #[derive(Clone)]
 pub(crate) struct StaleAnswer {
     /// The index of its exchange in the record.
     pub(crate) index: usize,
-    /// The parts that differ. It is empty if they cannot be read.
+    /// The parts that differ. It is empty if no serial run shows them.
     pub(crate) values: Vec<StaleValue>,
 }
 
 /// Returns the stale reads of an instance, in order. `serial` has its requests when it runs after the other.
 ///
-/// A time or a random ID differs between any two runs. If only such a value differs, or if the serial run lacks
-/// the read, it counts only if the other instance has written data of that name meanwhile.
+/// A time or a random ID differs between any two runs, and a serial run may ask for other rows or lack the read.
+/// A read therefore also counts if the other instance has written data of that name meanwhile.
 pub(crate) fn stale_answers(
     history: &History<'_>,
     reader: usize,
@@ -48,14 +48,13 @@ pub(crate) fn stale_answers(
         };
         let mut values = differing(read, expected);
         let is_certain = |value: &StaleValue| mask.text(&value.serial) != mask.text(&value.actual);
-        let is_unread =
-            sent.returned.iter().flat_map(|returned| returned.rows.concat()).any(|value| value == UNREAD);
         if values.iter().any(is_certain) {
             values.retain(is_certain);
-        } else if !overlapped.contains(&index) || values.is_empty() && !is_unread {
+        } else if !overlapped.contains(&index) {
             return None;
         }
-        values.truncate(VALUES_MAX);
+        // The answer to another question would mislead.
+        values.truncate(if sent.masked_text == expected.masked_text { VALUES_MAX } else { 0 });
         Some(StaleAnswer { index, values })
     };
     let is_read = |operation: &&Operation<'_>| {

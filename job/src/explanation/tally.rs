@@ -135,6 +135,7 @@ impl Tally {
             schedules,
             finding: finding.map(|finding| *finding),
             is_moot: false,
+            is_absent: false,
         }
     }
 }

@@ -43,6 +43,7 @@ fn event(instance: usize, action: String, result: String, kind: EventKind) -> Ev
         kind,
         cycle_step: None,
         is_key: false,
+        is_responsible: false,
         stale_values: Vec::new(),
         location: None,
     }
@@ -124,13 +125,12 @@ pub(crate) fn timeline_of(
             let begin = event(exchange.instance, "BEGIN".to_owned(), String::new(), EventKind::Request);
             steps.push(Step { time: granted, event: Event { is_key, ..begin }, masked_text: None });
         }
+        let answer = if let Basis::Read(answer) = basis { Some(answer).filter(|read| read.index == index) } else { None };
         let event = Event {
             cycle_step: highlights.get(&index).copied().flatten(),
             is_key: key.iter().any(|key| *key == index || commits[*key] == Some(index)),
-            stale_values: match basis {
-                Basis::Read(answer) if answer.index == index => answer.values.clone(),
-                _ => Vec::new(),
-            },
+            is_responsible: answer.is_some(),
+            stale_values: answer.map(|answer| answer.values.clone()).unwrap_or_default(),
             location: locations.get(&index).filter(|_| key.contains(&index)).cloned(),
             ..request(exchange, profile)
         };
@@ -145,6 +145,7 @@ pub(crate) fn timeline_of(
                 result: "waits".to_owned(),
                 kind: EventKind::Request,
                 is_key,
+                is_responsible: false,
                 stale_values: Vec::new(),
                 ..event.clone()
             };
@@ -174,7 +175,8 @@ pub(crate) fn timeline_of(
             }
             Fault::Resume => ("resumes".to_owned(), EventKind::Fault),
         };
-        let event = Event { is_key: kind == EventKind::Loss, ..event(A, action, String::new(), kind) };
+        let is_stop = matches!((fault, basis), (Fault::Pause(_), Basis::Nothing(_)));
+        let event = Event { is_key: kind == EventKind::Loss || is_stop, ..event(A, action, String::new(), kind) };
         steps.push(Step { time: *time, event, masked_text: None });
     }
     for (instance, participant) in record.instances.iter().enumerate() {
@@ -183,9 +185,8 @@ pub(crate) fn timeline_of(
         let action = if *ending == Ending::Killed && instance != A {
             "is still waiting".to_owned()
         } else {
-            ending.describe()
+            ending.describe_with(participant.refusal.as_ref())
         };
-        let action = participant.refusal.as_ref().map_or(action, |text| format!("responds with {text}"));
         let event = Event {
             is_key: *ending == Ending::Killed,
             ..event(instance, action, String::new(), EventKind::Exit)

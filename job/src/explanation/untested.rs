@@ -44,16 +44,14 @@ pub(crate) fn without_trials(
 ) -> ConditionResult {
     let reason = match condition {
         Condition::Expiry => return without_lease(profile, server_info, skip),
-        Condition::Wait => {
-            "The rival was not seen to wait for a lock that covers a write of data, other than a row's."
-        }
+        Condition::Wait => "No instance was seen to wait for a lock, other than a row's, that covers a write.",
         Condition::Session => "No advisory or named lock was seen.",
-        Condition::Errors => "The interleavings did not all pass.",
+        Condition::Errors => return ConditionResult::not_tested(condition, "The interleavings did not all pass."),
         Condition::Order | Condition::Kill | Condition::LostResponse => {
             "The job takes effect in its last request."
         }
     };
-    ConditionResult::not_tested(condition, reason)
+    ConditionResult::absent(condition, reason)
 }
 
 /// Returns the result of `expiry` if no lease was found. It is inconclusive if there are signs of a lease
@@ -91,13 +89,14 @@ fn without_lease(profile: &Profile, server_info: &ServerInfo, skip: TimeSkip) ->
     }
     let reason = match untimed.next() {
         _ if skip == TimeSkip::BehindRow => {
-            "The rival waits for a row lock, so an expiry alone does not let it take over."
+            let reason = "The rival waits for a row lock, so an expiry alone does not let it take over.";
+            return ConditionResult::absent(Condition::Expiry, reason);
         }
         _ if skip == TimeSkip::AtLock => {
             "No instance took over when time was skipped. If another program frees old claims, name it with --rival."
         }
         Some(_) => "The lock has no lifetime, and no time that the audit can read.",
-        None => "No lease was seen.",
+        None => return ConditionResult::absent(Condition::Expiry, "No lease was seen."),
     };
     // With nothing else to keep B out, the end of the lease may be stored in a way that the audit cannot
     // move.

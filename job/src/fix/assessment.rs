@@ -17,8 +17,6 @@ pub(super) struct Assessment {
     pub(super) status: FixStatus,
     /// The sentences with which the report supports the status.
     pub(super) evidence: String,
-    /// Whether the loser of a race fails with an error.
-    pub(super) has_errors: bool,
     /// Whether the failure that remains is one that no other lock at this read would prevent: another race, or a
     /// call that is repeated after a fault.
     pub(super) leaves_other_work: bool,
@@ -26,7 +24,7 @@ pub(super) struct Assessment {
 
 impl Assessment {
     pub(super) fn new(status: FixStatus, evidence: &str) -> Assessment {
-        Assessment { status, evidence: evidence.to_owned(), has_errors: false, leaves_other_work: false }
+        Assessment { status, evidence: evidence.to_owned(), leaves_other_work: false }
     }
 
     pub(super) fn of_error(error: Error) -> Assessment {
@@ -63,8 +61,9 @@ impl Assessment {
             None => {}
         }
         if let Some(doubt) = Assessment::undecided(audit) {
-            let ends_race = reported.is_some_and(|result| result.status == Status::Passed);
-            return Assessment { status: if ends_race { FixStatus::Partial } else { doubt.status }, ..doubt };
+            let has_passed = reported.is_some_and(|result| result.status == Status::Passed);
+            let race = if has_passed { "The reported race was gone. " } else { "" };
+            return Assessment { evidence: format!("{race}{}", doubt.evidence), ..doubt };
         }
         // The evidence must still say what becomes of the loser, and if the condition that failed did not arise.
         let error = result_of(Condition::Errors).and_then(|result| result.finding.as_ref());
@@ -80,7 +79,7 @@ impl Assessment {
             format!(" The condition `{}` no longer arose. {}", condition.name(), result.explanation)
         });
         let evidence = format!("With it, the job passed the audit.{}{loser}", caveat.unwrap_or_default());
-        Assessment { has_errors: error.is_some(), ..Assessment::new(FixStatus::Works, &evidence) }
+        Assessment::new(FixStatus::Works, &evidence)
     }
 
     /// Assesses a fix that ends the reported race, and leaves another failure.
@@ -115,7 +114,7 @@ impl Assessment {
                 )
             }
         };
-        Some(Assessment::new(FixStatus::Untested, &evidence))
+        Some(Assessment::new(FixStatus::Inconclusive, &evidence))
     }
 
     /// Adds what is known of a job's list: that this audit had a second item, or that none could be made.

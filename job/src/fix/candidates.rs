@@ -64,7 +64,7 @@ pub(crate) fn candidates_for(
 ) -> Vec<Candidate> {
     let Some(record) = failed.as_ref().map(|run| &run.record) else { return Vec::new() };
     // A guess at the read costs nothing but time here, since each fix is tested.
-    let basis = if matches!(basis, Basis::Nothing) { Basis::Names } else { basis };
+    let basis = if matches!(basis, Basis::Nothing(_) | Basis::NoRace) { Basis::Names } else { basis };
     let history = History::of(record, profile, &finding.differences, &basis);
     let mut candidates = Vec::from_iter(late_release(finding, profile));
     let condition = finding.schedule.condition;
@@ -81,7 +81,7 @@ pub(crate) fn candidates_for(
         let brief_lock = ineffective_lock(&history, race)
             .filter(|lock| matches!(lock.mistake, Mistake::LockWithoutTransaction(_)));
         candidates.extend(
-            brief_lock.filter(|_| can_use_transaction).map(|lock| section.transaction_around(lock.index)),
+            brief_lock.filter(|_| can_use_transaction).map(|lock| section.transaction_around(lock.requests[0])),
         );
         // A deadlock comes from the order of row locks, which neither more of them nor an isolation level changes.
         let is_deadlock = race.anomaly == Anomaly::Deadlock;
@@ -90,19 +90,22 @@ pub(crate) fn candidates_for(
         if race.act.access.verb == Verb::Insert && race.act.committed.is_some() {
             candidates.extend(constraint_for(race, &history, job));
         }
+        // The job holds a lock at this read already. With a rival, the new one would also cover its write.
+        let needs_lock = job.has_rival() || !matches!(finding.mistake, Some(Mistake::ChangeOutsideLock(_)));
         // Only PostgreSQL has advisory locks that end with the transaction. They do not help a transaction that
         // keeps one snapshot, because the lock is granted only after the snapshot is taken.
-        if can_use_transaction && section.is_postgres() && !race.read.sent.reads_snapshot() {
+        if needs_lock && can_use_transaction && section.is_postgres() && !race.read.sent.reads_snapshot() {
             candidates.push(section.transaction_lock());
         }
         // A higher isolation level works by rolling the loser back, which takes back no call or message.
         let can_roll_back = finding.differences.iter().all(|difference| {
             difference.is_stored() && difference.storage == race.read.sent.server.storage()
         });
-        candidates
-            .extend((can_use_transaction && !is_deadlock && can_roll_back).then(|| section.isolation()));
+        // It protects only the transactions that ask for it, and so is no substitute for a unique index.
+        let fits_anomaly = !matches!(race.anomaly, Anomaly::Deadlock | Anomaly::DuplicateInsert);
+        candidates.extend((can_use_transaction && fits_anomaly && can_roll_back).then(|| section.isolation()));
         // A lock on a connection of its own is the very thing that fails under `session`.
-        if instances_exit && (section.uses_one_connection() || condition != Condition::Session) {
+        if needs_lock && instances_exit && (section.uses_one_connection() || condition != Condition::Session) {
             candidates.push(section.session_lock());
         }
     }

@@ -8,7 +8,7 @@ use fencepost_reports::wording::{enumeration, one_line};
 
 use super::addresses;
 use super::cause::cause;
-use super::wording::{decisive, difference, headline, message};
+use super::wording::{decisive, difference, headline, message, other_places};
 use crate::result::{ConditionResult, Difference, Finding, Harm, JobAudit, Variety};
 use crate::settings::{Allowance, Condition, Job};
 
@@ -51,7 +51,7 @@ impl Conclusion {
                 new(
                     signal,
                     &headline(finding),
-                    &format!("{} {damage} {}", message(finding), after_runs(finding)),
+                    &format!("{} {damage} {} {}", message(finding), after_runs(finding), other_places(&finding.differences)),
                     &format!(
                         "{} {} {}",
                         cause(finding),

@@ -14,6 +14,7 @@ use super::wording::decisive;
 use crate::result::fix::{Anomaly, Fix, FixStatus};
 use crate::result::{Finding, Harm, JobAudit, Mistake};
 
+pub(super) const HEADING: &str = "Fixes";
 /// The width at which SQL is broken.
 const SQL_WIDTH: usize = 72;
 
@@ -22,10 +23,16 @@ fn failure(audit: &JobAudit) -> Option<&Finding> {
     decisive(audit).filter(|result| result.status == Status::Failed)?.finding.as_ref()
 }
 
-/// Returns the fixes from the best. Untested advice is added if none works, if the job's own locking has a mistake,
-/// or if the failure is an error.
+/// Returns the fixes from the best, with any advice.
 pub(super) fn listed(audit: &JobAudit) -> Vec<Fix> {
-    let mut fixes = audit.fixes.clone();
+    let mut fixes = Vec::from_iter(audit.fixes.iter().cloned().chain(untested_advice(audit)));
+    fixes.sort_by_key(|fix| fix.status);
+    fixes
+}
+
+/// Returns advice if no fix works, if the job's own locking has a mistake, or if the failure is an error.
+pub(super) fn untested_advice(audit: &JobAudit) -> Option<Fix> {
+    let fixes = &audit.fixes;
     // A fix without SQL that is conditional rests on the user's API, and is no substitute for advice.
     let is_solved = fixes.iter().any(|fix| {
         fix.status == FixStatus::Works || fix.status == FixStatus::Conditional && !fix.sql.is_empty()
@@ -40,46 +47,20 @@ pub(super) fn listed(audit: &JobAudit) -> Vec<Fix> {
         Some(_) => true,
     };
     let change = failure(audit).filter(needs_advice).and_then(advice);
-    fixes.extend(change.map(|change| Fix { change, ..Fix::default() }));
-    fixes.sort_by_key(|fix| fix.status);
-    fixes
+    change.map(|change| Fix { change, ..Fix::default() })
 }
 
-/// Returns the fixes for the short report: the best, and the next one that adds something to it. A fix
-/// that is known not to work is shown only for want of any other.
-fn best(audit: &JobAudit) -> Vec<Fix> {
-    let mut fixes = listed(audit).into_iter();
-    let Some(first) = fixes.next() else { return Vec::new() };
-    // The search goes on after a fix that works only to find one that leaves the caller no error to handle.
-    let second = match first.status {
-        FixStatus::Works => fixes.clone().rfind(|fix| fix.status == FixStatus::Works),
-        _ => None,
-    };
-    let second =
-        second.or_else(|| fixes.find(|fix| fix.status != FixStatus::Fails && fix.status != first.status));
-    let brief = |fix: Fix| match fix.status {
-        FixStatus::Works => Fix { evidence: String::new(), ..fix },
-        _ => fix,
-    };
-    [first].into_iter().chain(second.map(brief)).collect()
+/// Returns the section with all fixes, and a recipe.
+pub(super) fn blocks(audit: &JobAudit) -> Vec<Block> {
+    let fixes = Vec::from_iter(listed(audit).iter().map(|fix| described(fix, true))).join(&Block::Gap);
+    let section = (!fixes.is_empty()).then(|| Block::section(HEADING, fixes));
+    section.into_iter().chain(general_recipe(audit)).collect()
 }
 
-/// Returns the number of fixes that the short report leaves out.
-pub(super) fn hidden_count(audit: &JobAudit) -> usize {
-    listed(audit).len() - best(audit).len()
-}
-
-/// Returns the best fixes, or with `is_verbose` all of them and a recipe.
-pub(super) fn blocks(audit: &JobAudit, is_verbose: bool) -> Vec<Block> {
-    let fixes = if is_verbose { listed(audit) } else { best(audit) };
-    let separator: &[Block] = if is_verbose { &[Block::Gap] } else { &[] };
-    let fixes = Vec::from_iter(fixes.iter().map(described)).join(separator);
-    let mut blocks = Vec::from_iter((!fixes.is_empty()).then(|| Block::section("Fixes", fixes)));
-    if is_verbose && let Some(recipe) = failure(audit).and_then(recipe) {
-        let title = format!("{}: a general recipe, untested on this job", recipe.title);
-        blocks.push(Block::details(title, "", recipe.document()));
-    }
-    blocks
+pub(super) fn general_recipe(audit: &JobAudit) -> Option<Block> {
+    let recipe = recipe(failure(audit)?)?;
+    let title = format!("{}: a general recipe, untested on this job", recipe.title);
+    Some(Block::details(title, "", recipe.document()))
 }
 
 fn label(status: FixStatus) -> Label {
@@ -87,6 +68,7 @@ fn label(status: FixStatus) -> Label {
         FixStatus::Works => Label::new("Works:", Signal::Pass),
         FixStatus::Partial => Label::new("Ends this race:", Signal::Warn),
         FixStatus::Conditional => Label::new("Conditional:", Signal::Warn),
+        FixStatus::Inconclusive => Label::new("Inconclusive:", Signal::Unknown),
         FixStatus::Untested => Label::new("Untested:", Signal::Unknown),
         FixStatus::Fails => Label::new("Does not work:", Signal::Fail),
     }
@@ -94,13 +76,14 @@ fn label(status: FixStatus) -> Label {
 
 /// Returns a fix as plain text.
 pub(super) fn summary(fix: &Fix) -> String {
-    render::terminal::render(&described(fix), super::FILE_WIDTH, false)
+    render::terminal::render(&described(fix, true), super::FILE_WIDTH, false)
 }
 
-fn described(Fix { change, sql, consequence, status, evidence, .. }: &Fix) -> Vec<Block> {
+/// Describes a fix. One that fails gets its SQL only if `is_verbose`, so that it is not pasted by mistake.
+pub(super) fn described(Fix { change, sql, consequence, status, evidence, .. }: &Fix, is_verbose: bool) -> Vec<Block> {
     let consequence = if *status == FixStatus::Fails { "" } else { consequence };
     let mut blocks = vec![Block::led(label(*status), one_line(change))];
-    if !sql.is_empty() {
+    if !sql.is_empty() && (is_verbose || *status != FixStatus::Fails) {
         let statements = Vec::from_iter(sql.iter().map(|statement| laid_out(statement)));
         blocks.push(Block::code("sql", statements.join("\n")));
     }

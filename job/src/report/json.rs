@@ -28,7 +28,7 @@ impl JobCard<'_> {
             "out_of_budget": audit.is_out_of_budget,
             "untried": audit.untried,
             "conclusion": Conclusion::of(audit).text(),
-            "job": audit.job.command,
+            "job": if audit.job.is_function() { self.name() } else { audit.job.command.clone() },
             "servers": audit.servers,
             "not_tested": audit.obstacle.as_ref().map(obstacle),
             "checks": Value::from_iter(audit.results.iter().map(|result| self.check(result))),
@@ -109,7 +109,7 @@ fn fix(fix: &Fix) -> Value {
             FixStatus::Works => "works",
             FixStatus::Partial => "partial",
             // A reader may expect only the released values, so `conditional` is a field of its own.
-            FixStatus::Conditional | FixStatus::Untested => "untested",
+            FixStatus::Conditional | FixStatus::Inconclusive | FixStatus::Untested => "untested",
             FixStatus::Fails => "fails",
         },
         "conditional": fix.status == FixStatus::Conditional,
@@ -166,6 +166,7 @@ fn steps(events: &[Event]) -> Value {
             "action": event.action,
             "result": event.result,
             "cycle_step": event.cycle_step,
+            "responsible": event.is_responsible,
             "stale_values": Value::from_iter(event.stale_values.iter().map(stale_value)),
             "location": event.location.as_ref().map(location),
         })

@@ -22,7 +22,7 @@ const VALUE_WIDTH: usize = 48;
 /// Returns the lines for the key events, or nothing if no request is among them.
 pub(super) fn key_steps(events: &[Event], width: usize) -> String {
     let key: Vec<&Event> = events.iter().filter(|event| event.is_key).collect();
-    if key.iter().all(|event| matches!(event.kind, EventKind::Loss | EventKind::Exit)) {
+    if key.iter().all(|event| matches!(event.kind, EventKind::Loss | EventKind::Exit | EventKind::Fault)) {
         return String::new();
     }
     let mut text = String::new();
@@ -55,7 +55,7 @@ fn lines_of(event: &Event, earlier: &[&Event], width: usize) -> Vec<String> {
     let twin = earlier.iter().find(|other| (&other.action, &other.result) == (&event.action, &event.result));
     if let Some(step) = twin.and_then(|twin| twin.cycle_step)
         && is_source_shown
-        && event.stale_values.is_empty()
+        && !event.is_responsible
     {
         return vec![format!("the same request as [{step}], with the same result")];
     }
@@ -80,9 +80,8 @@ fn outcome(event: &Event) -> String {
     match event.kind {
         EventKind::Acquire => "(takes the lock)".to_owned(),
         EventKind::Release => "(releases the lock)".to_owned(),
-        _ if !event.stale_values.is_empty() => {
-            format!("→ {}", stale_values(event))
-        }
+        _ if !event.stale_values.is_empty() => format!("→ {}", stale_values(event)),
+        _ if event.is_responsible => format!("→ {} (stale)", one_line(&event.result)),
         // The response to a write or a commit is only an acknowledgement.
         EventKind::Write => String::new(),
         _ if event.result.is_empty()

@@ -80,10 +80,26 @@ impl JobWording {
                 format!("Both instances obtain the lock ({lock}) at once."),
                 "Check and take the lock in one atomic step, such as SET with NX or an INSERT under a unique key.",
             ),
-            Mistake::IgnoredRowCount => (
+            Mistake::IgnoredRowCount(table) => (
                 "ignored-row-count",
-                "A write matches no row, and the job goes on as if it had.".to_owned(),
+                format!("A write to {table} changes no row, and the job goes on as if it had."),
                 "Check the row count, and roll back if it is 0.",
+            ),
+            Mistake::EarlySnapshot(data) => (
+                "snapshot-before-lock",
+                format!("The transaction takes its snapshot before it gets the lock, so it reads {data} as it was then."),
+                "Run this transaction at READ COMMITTED, where each statement sees all that was committed before it.",
+            ),
+            Mistake::ChangeOutsideLock(data) => (
+                "change-outside-lock",
+                format!("The job reads {data} under a lock, but changes {data} without it."),
+                "Move that change into the section that the lock covers, and commit it before the lock is released.",
+            ),
+            Mistake::DeleteAfterRead(key) => (
+                "delete-after-read",
+                format!("Deleting the key {key} also removes what has arrived since it was read."),
+                "RENAME the key to a name that only this run uses, and then read and delete that one. Let a later run \
+                 pick up such a key if its own run has died.",
             ),
             Mistake::OtherConnection(lock) => (
                 "other-connection",
@@ -122,7 +138,7 @@ mod tests {
             (DifferentLocks(lock(), lock()), "different-locks"),
             (OneSidedLock(lock()), "one-sided-lock"),
             (IgnoredRefusal(lock()), "ignored-refusal"),
-            (IgnoredRowCount, "ignored-row-count"),
+            (IgnoredRowCount(lock()), "ignored-row-count"),
             (SharedLock(lock()), "shared-lock"),
             (NoLock, "no-lock"),
             (OtherConnection(lock()), "other-connection"),

@@ -24,7 +24,7 @@ impl JobCard<'_> {
 
     /// Returns all that follows the opening, for a file.
     pub(super) fn whole(&self) -> Vec<Block> {
-        let fixes = fixes::blocks(self.audit, true);
+        let fixes = fixes::blocks(self.audit);
         match self.failure() {
             Some(finding) => [
                 self.explanation(finding, FILE_WIDTH),
@@ -50,9 +50,7 @@ impl JobCard<'_> {
 
     /// Returns the notes, and a hint on what the short report leaves out.
     pub(super) fn brief_ending(&self) -> Vec<Block> {
-        let hidden = fixes::hidden_count(self.audit);
-        let fixes = if hidden > 0 { ", the other fixes" } else { "" };
-        let hint = Block::Note(format!("Add --verbose for the whole run{fixes} and each condition."));
+        let hint = Block::Note("Add --verbose for the whole run and each condition.".to_owned());
         self.notes().chain([hint]).collect()
     }
 
@@ -94,7 +92,7 @@ impl JobCard<'_> {
                 blocks.push(self.rerun_section(finding));
             }
         }
-        blocks.extend([Block::Gap, self.conditions()]);
+        blocks.extend([Block::Gap, self.conditions(is_verbose)]);
         let moot = audit.results.iter().filter(|result| result.is_moot);
         let moot: Vec<_> = moot.map(|result| result.condition.name().to_owned()).collect();
         if !moot.is_empty() {
@@ -128,10 +126,11 @@ impl JobCard<'_> {
         Block::details(title, "", blocks)
     }
 
-    /// Returns a row for each condition that is not moot. `--require` moves a caution among those that decide.
-    fn conditions(&self) -> Block {
+    /// Returns a row for each condition that is not moot, and unless `is_verbose`, that applies to the job. `--require`
+    /// moves a caution among those that decide.
+    fn conditions(&self, is_verbose: bool) -> Block {
         let (mut decisive, mut cautions) = (Vec::new(), Vec::new());
-        for result in self.audit.results.iter().filter(|result| !result.is_moot) {
+        for result in self.audit.results.iter().filter(|result| !result.is_moot && (is_verbose || !result.is_absent)) {
             let group = if self.is_caution(result) { &mut cautions } else { &mut decisive };
             group.push(CheckRow {
                 result: self.outcome(result).label(),

@@ -1,5 +1,7 @@
 //! The sentences that state a job's damage, its differences from a serial run, and the audit's coverage.
 
+use std::collections::BTreeSet;
+
 use fencepost_input::escape::shorten;
 use fencepost_reports::exit::Exit;
 use fencepost_reports::numbers::counted;
@@ -31,8 +33,13 @@ pub(super) fn headline(finding: &Finding) -> String {
     let is_call = finding.differences.first().is_some_and(|first| first.storage == Storage::Http);
     let is_message = finding.differences.first().is_some_and(|first| first.is_message);
     let anomaly = finding.cycle.as_ref().map(|cycle| cycle.anomaly);
-    let stale_read =
-        finding.cycle.as_ref().map(|cycle| format!("acts on a stale read of {}", value(&cycle.data)));
+    let outcome = finding.differences.first().map(|Difference { place, name, is_count, actual, expected, .. }| {
+        match is_count.then(|| actual.parse::<i64>().ok() > expected.parse().ok()) {
+            Some(true) => format!("leaves an extra record in {}", value(place)),
+            Some(false) => format!("leaves a record out of {}", value(place)),
+            None => format!("leaves a wrong value in {}", value(name)),
+        }
+    });
     // The server may have refused the second row, and the damage is then elsewhere.
     let is_in_raced_data = match (&finding.cycle, finding.differences.first()) {
         (Some(cycle), Some(first)) => cycle.data.contains(&first.place),
@@ -46,13 +53,12 @@ pub(super) fn headline(finding: &Finding) -> String {
         Harm::Lost if is_call => "drops a call",
         // The direction in which a value is wrong does not show why. Only the cycle does, or a fault that cuts a run
         // short.
-        Harm::Doubled | Harm::Lost | Harm::Different => match (anomaly, &stale_read, finding.harm) {
+        Harm::Doubled | Harm::Lost | Harm::Different => match (anomaly, finding.harm) {
             (Some(Anomaly::LostUpdate), ..) => "loses an update",
             (Some(Anomaly::DuplicateInsert), ..) if is_in_raced_data => "inserts a duplicate",
-            (_, Some(stale_read), _) => stale_read,
-            (.., Harm::Doubled) if has_fault => "does its work twice",
-            (.., Harm::Lost) if has_fault => "loses part of its work",
-            _ => "leaves wrong data",
+            (None, Harm::Doubled) if has_fault => "does its work twice",
+            (None, Harm::Lost) if has_fault => "loses part of its work",
+            _ => outcome.as_deref().unwrap_or("leaves wrong data"),
         },
         Harm::Unrefused => "succeeds where it should be refused",
         Harm::Stuck => "leaves a stuck lock",
@@ -135,13 +141,22 @@ pub(super) fn difference(difference: &Difference, other: &str) -> String {
     }
 }
 
+/// Names the places that differ besides the first, or returns nothing if there are none.
+pub(super) fn other_places(differences: &[Difference]) -> String {
+    let mut seen = BTreeSet::new();
+    let places = differences.iter().filter(|difference| seen.insert(&difference.place)).skip(1);
+    let names = Vec::from_iter(places.map(|difference| difference.place.clone()));
+    if names.is_empty() { String::new() } else { format!("The data also differs in {}.", list(&names)) }
+}
+
+fn list(names: &[String]) -> String {
+    let rest = names.len().saturating_sub(NAMES_SHOWN);
+    let shown = names.iter().take(NAMES_SHOWN).map(|name| value(name));
+    Vec::from_iter(shown.chain((rest > 0).then(|| format!("and {rest} more")))).join(", ")
+}
+
 /// States how much of the job was faulted, and which data was compared.
 pub(super) fn coverage(audit: &JobAudit) -> String {
-    let list = |names: &[String]| {
-        let rest = names.len().saturating_sub(NAMES_SHOWN);
-        let shown = names.iter().take(NAMES_SHOWN).map(|name| value(name));
-        Vec::from_iter(shown.chain((rest > 0).then(|| format!("and {rest} more")))).join(", ")
-    };
     let requests = match audit.requests {
         (0, _) => return String::new(),
         (all, sampled) if sampled < all => {

@@ -20,6 +20,8 @@ pub struct Cycle {
     pub data: String,
     /// The system that has that data.
     pub storage: Storage,
+    /// Whether the read has missed a new row, which no condition or lock on an existing one keeps out.
+    pub misses_row: bool,
 }
 
 /// A kind of cycle.
@@ -36,6 +38,8 @@ pub enum Anomaly {
     /// The same race where the names of the data do not show the cycle, as when an instance fills a cache. It needs a
     /// lock, because there may be no row in which to repeat the check.
     IndirectCheckThenAct,
+    /// An instance leaves out some work, because it has not seen the other's change.
+    LostWork,
     /// An instance reads some data before the other's changes, and some after them.
     ReadSkew,
     /// Each waits for a lock that the other holds.
@@ -68,7 +72,9 @@ pub enum FixStatus {
     Partial,
     /// The job passes, given something that the audit cannot know, such as the behaviour of the user's API.
     Conditional,
-    /// It was not tried, or its audit had no verdict.
+    /// Its audit had no verdict.
+    Inconclusive,
+    /// It was not tried.
     #[default]
     Untested,
     /// The reported race remains, or the serial runs have changed.

@@ -85,6 +85,7 @@ impl Search<'_> {
                 schedules,
                 finding,
                 is_moot: false,
+                is_absent: false,
             };
         }
     }

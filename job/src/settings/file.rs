@@ -93,7 +93,8 @@ fn document<'t>(reader: &mut Reader<'t>, table: &'t DeTable<'t>) -> Job {
     }
     for (setting, name) in Setting::KEYS {
         let key = key(name, Value::Line, Absent::Means(""), "", "\"python3 debit.py\"");
-        let entry = if setting == Setting::Job { file.require(reader, &key) } else { file.take(&key) };
+        let is_required = setting == Setting::Job && !table.contains_key("call");
+        let entry = if is_required { file.require(reader, &key) } else { file.take(&key) };
         let Some(entry) = entry else { continue };
         let mut set = |reader: &mut Reader<'t>, text: &str, at| {
             if let Err(error) = job.set(setting, text) {
@@ -124,7 +125,7 @@ mod tests {
 
     #[test]
     fn every_setting_survives_a_round_trip() {
-        let values: [&str; Setting::KEYS.len()] = [
+        let values: [&str; Setting::KEYS.len() - 1] = [
             "python3 'a b.py' \"$X\"",
             "post /a {\"n\": 1}",
             "node b.js",
@@ -147,16 +148,26 @@ mod tests {
             "localhost:9200",
             "/var/lib/shop",
             "true",
+            "true",
             "2",
             "5min",
         ];
         let mut job = Job::default();
-        for ((setting, name), value) in Setting::KEYS.into_iter().zip(values) {
+        let keys = Setting::KEYS.into_iter().filter(|(setting, _)| *setting != Setting::Call);
+        for ((setting, name), value) in keys.zip(values) {
             job.set(setting, value).unwrap();
             assert!(job.text().contains(&format!("\n{name} = ")), "{name}");
         }
         job.set(Setting::Allow, "skipped-work").unwrap();
         job.set(Setting::Allow, "repeated-work").unwrap();
+        assert_eq!(Job::parse("job.toml", &job.text()).unwrap(), job);
+    }
+
+    #[test]
+    fn functions_survive_a_round_trip() {
+        let keys = "call = 'a:b [{{setup.id}}]'\nrival = 'a:c'\nprepare = 'u = f:user'\nsetup = 'f:all {\"n\": 2}'";
+        let job = Job::parse("job.toml", &format!("{}\n{keys}", FORMAT_KEY.line())).unwrap();
+        assert_eq!(Vec::from_iter(job.triggers().map(|call| call.name())), ["f:all", "f:user", "a:b", "a:c"]);
         assert_eq!(Job::parse("job.toml", &job.text()).unwrap(), job);
     }
 
@@ -179,6 +190,9 @@ mod tests {
             ("job = ['a', 'b']", 2, "expected a string"),
             ("job = 'a'\nisolate = 1", 3, "expected true or false"),
             ("job = 'a'\nallow_address = 'https://a'", 3, "for example: localhost:9200"),
+            ("call = 'charge'", 2, "billing.tasks:charge"),
+            ("call = 'a:b'\nrequest = 'GET /'", 3, "a function gets no request"),
+            ("job = 'a'\nprepare = 'f:user'", 3, "does not suit the job"),
             ("schema = 'a'", 1, "needs the key `job`"),
         ] {
             let error = Job::parse("job.toml", &format!("{}\n{rest}", FORMAT_KEY.line())).unwrap_err();

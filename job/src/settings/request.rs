@@ -3,6 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use super::function::{self, Language};
+
 /// The first words of the SQL that can prepare a service.
 const SQL_VERBS: [&str; 6] = ["insert", "update", "delete", "select", "with", "call"];
 
@@ -44,17 +46,19 @@ fn is_name(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|letter| letter.is_ascii_alphanumeric() || "_-".contains(letter))
 }
 
-/// An HTTP request to a service.
+/// An HTTP request to a service, or the call of a function.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Trigger {
-    /// The method, in upper case.
+    /// The method, in upper case. A call has none.
     pub(crate) method: String,
-    /// The path and the query.
+    /// The path and the query, or the name of the function.
     pub path: String,
     /// The header lines of this request alone.
     pub(crate) headers: Vec<String>,
-    /// The body, which can be empty.
+    /// The body, or the arguments as JSON. It can be empty.
     pub(crate) body: String,
+    /// The language of the function, or `None` for a request.
+    pub(crate) language: Option<Language>,
 }
 
 fn is_header(line: &str) -> bool {
@@ -76,6 +80,16 @@ impl FromStr for Trigger {
 }
 
 impl Trigger {
+    /// Returns `true` if it calls a function.
+    pub fn is_call(&self) -> bool {
+        self.language.is_some()
+    }
+
+    /// Returns the method and the path, or the name of the function.
+    pub(crate) fn name(&self) -> String {
+        format!("{} {}", self.method, self.path).trim_start().to_owned()
+    }
+
     /// Returns `true` if the user may have meant the start of the body as a header.
     pub fn has_header_in_body(&self) -> bool {
         self.headers.is_empty() && self.body.lines().next().is_some_and(is_header)
@@ -115,16 +129,17 @@ impl Trigger {
             path: path.to_owned(),
             headers,
             body: body.trim().to_owned(),
+            language: None,
         })
     }
 }
 
 impl fmt::Display for Trigger {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Trigger { method, path, headers, body } = self;
+        let (name, Trigger { headers, body, .. }) = (self.name(), self);
         match headers.is_empty() {
-            true => f.write_str(format!("{method} {path} {body}").trim_end()),
-            false => write!(f, "{method} {path}\n{}\n\n{body}", headers.join("\n")),
+            true => f.write_str(format!("{name} {body}").trim_end()),
+            false => write!(f, "{name}\n{}\n\n{body}", headers.join("\n")),
         }
     }
 }
@@ -132,10 +147,16 @@ impl fmt::Display for Trigger {
 /// A step that runs once a service has started, and before the data is saved.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Preparation {
-    /// A request, after the name by which later ones refer to its response.
+    /// A request or a call, after the name by which later ones refer to its response.
     Request(Option<String>, Trigger),
     /// SQL for the job's database.
     Sql(String),
+}
+
+impl Preparation {
+    pub(crate) fn trigger(&self) -> Option<&Trigger> {
+        if let Preparation::Request(_, trigger) = self { Some(trigger) } else { None }
+    }
 }
 
 impl FromStr for Preparation {
@@ -146,6 +167,9 @@ impl FromStr for Preparation {
         // `name =` may precede a request.
         let named =
             text.split_once('=').map(|(name, rest)| (name.trim(), rest)).filter(|(name, _)| is_name(name));
+        if let Some(call) = function::parse(named.map_or(text, |(_, rest)| rest)) {
+            return Ok(Preparation::Request(named.map(|(name, _)| name.to_owned()), call?));
+        }
         let is_sql = named.is_none() && SQL_VERBS.contains(&&*sql_verb(text));
         // `SELECT {{item.id}}` has the form of a request too. Of those verbs, only `DELETE` is a method.
         let is_request =
@@ -155,7 +179,7 @@ impl FromStr for Preparation {
                 Ok(Preparation::Request(named.map(|(name, _)| name.to_owned()), request))
             }
             _ if is_sql => Ok(Preparation::Sql(text.to_owned())),
-            _ => Err("a step is a request, which can have a name, or SQL that changes rows\n\
+            _ => Err("a step is a request or a function, which can have a name, or SQL that changes rows\n\
                            for example: login = POST /login {\"user\": \"a\"}"
                 .to_owned()),
         }
@@ -207,7 +231,7 @@ impl FromStr for CannedResponse {
 
     fn from_str(text: &str) -> Result<CannedResponse, String> {
         match Trigger::parse(text, |_| true) {
-            Ok(Trigger { method, path, headers, body }) if headers.is_empty() && path.starts_with('/') => {
+            Ok(Trigger { method, path, headers, body, .. }) if headers.is_empty() && path.starts_with('/') => {
                 Ok(CannedResponse { target: Some((method, path)), body })
             }
             _ if text.trim().starts_with(['{', '[']) => {

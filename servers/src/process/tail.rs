@@ -66,8 +66,13 @@ impl Tail {
 
     /// Returns the end of the output for an error message, with its secrets masked.
     pub fn last_lines(&self) -> Vec<String> {
+        self.last_lines_since(0)
+    }
+
+    /// Like [`Tail::last_lines`], for the output that has followed an earlier total.
+    pub fn last_lines_since(&self, total: u64) -> Vec<String> {
         // Colours would show as stray characters, and separate a secret from its name.
-        let text = anstream::adapter::strip_str(&self.text()).to_string();
+        let text = anstream::adapter::strip_str(&self.since(total)).to_string();
         // Masked before the lines are selected, because a secret's label can precede them.
         let text = Secrets::redact_multiline(&text);
         let lines: Vec<_> = text.lines().filter(|line| !line.trim().is_empty()).collect();

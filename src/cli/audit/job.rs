@@ -32,10 +32,13 @@ pub(super) struct JobArguments {
     /// Test a job: a shell command that does its work once, with the servers in REDIS_URL and DATABASE_URL
     #[arg(long, value_name = "COMMAND")]
     job: Option<String>,
+    /// Test a Python or Node.js function in a warm process, such as 'billing.tasks:charge [7]' or 'jobs/mail.js:send'. --job then names the interpreter, if it is not python3 or node
+    #[arg(long, value_name = "MODULE:FUNCTION [JSON]")]
+    call: Option<String>,
     /// An SQL file that creates the tables and rows; repeatable. For MySQL, add --server mysql
     #[arg(long, value_name = "FILE.sql")]
     schema: Vec<String>,
-    /// A shell command that prepares the data, such as a framework's migrations
+    /// A shell command that prepares the data, such as a framework's migrations. With --call, it can be a function
     #[arg(long, value_name = "COMMAND")]
     setup: Option<String>,
     /// A variable that receives the URL of an HTTP endpoint, whose calls count like writes; repeatable
@@ -71,10 +74,10 @@ pub(super) struct JobArguments {
     /// A header of that request; repeatable
     #[arg(long, value_name = "NAME: VALUE")]
     header: Vec<String>,
-    /// A request or SQL that seeds the started service or logs in. Later requests can use {{NAME.field}}; repeatable
+    /// A request, a function or SQL that seeds the started service or logs in. Later requests can use {{NAME.field}}; repeatable
     #[arg(long, value_name = "[NAME =] REQUEST|SQL")]
     prepare: Vec<String>,
-    /// Run this command against the job, instead of a second instance
+    /// Run this command against the job, instead of a second instance. With --call, it can be a function
     #[arg(long, value_name = "COMMAND")]
     rival: Option<String>,
     /// The request that triggers the rival, if that is a service or another route of the same one
@@ -92,6 +95,9 @@ pub(super) struct JobArguments {
     /// End with the verdict, instead of then trying fixes on the unmodified job
     #[arg(long)]
     no_fixes: bool,
+    /// Go on trying fixes after the first that works
+    #[arg(long, conflicts_with = "no_fixes")]
+    all_fixes: bool,
     /// End the audit after this time, such as 5min, and report what was not tried. That is no pass
     #[arg(long, value_name = "DURATION")]
     budget: Option<String>,
@@ -112,9 +118,10 @@ impl JobArguments {
     /// Returns the flags that were given, as settings of a job file. A repeated flag yields one for each value.
     fn settings(&self) -> Vec<(Setting, String)> {
         let isolate = (self.isolate || self.no_isolate).then(|| self.isolate.to_string());
-        let no_fixes = self.no_fixes.then(|| true.to_string());
+        let [no_fixes, all_fixes] = [self.no_fixes, self.all_fixes].map(|is_on| is_on.then(|| true.to_string()));
         let all = [
             (Setting::Job, self.job.as_slice()),
+            (Setting::Call, self.call.as_slice()),
             (Setting::Request, self.request.as_slice()),
             (Setting::Rival, self.rival.as_slice()),
             (Setting::RivalRequest, self.rival_request.as_slice()),
@@ -134,6 +141,7 @@ impl JobArguments {
             (Setting::AllowAddress, &self.allow_address),
             (Setting::AllowWrite, &self.allow_write),
             (Setting::NoFixes, no_fixes.as_slice()),
+            (Setting::AllFixes, all_fixes.as_slice()),
             (Setting::Budget, self.budget.as_slice()),
         ];
         all.into_iter()
@@ -146,8 +154,8 @@ impl JobArguments {
 fn job_of(flags: &JobArguments, settings: &[(Setting, String)]) -> anyhow::Result<Job> {
     let mut job = match &flags.file {
         Some(path) => Job::load(path)?,
-        None if flags.job.is_some() => Job::default(),
-        None => bail!("no job is selected\nadd --job 'COMMAND', or name a job file"),
+        None if flags.job.is_some() || flags.call.is_some() => Job::default(),
+        None => bail!("no job is selected\nadd --job 'COMMAND' or --call MODULE:FUNCTION, or name a job file"),
     };
     for (setting, value) in settings {
         let value = match setting {
@@ -212,12 +220,14 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
     if job.request.iter().chain(&job.rival_request).any(|request| request.has_header_in_body()) {
         screen.warn("a request's `name: value` lines are sent as its body. If they are headers, add an empty line after them.");
     }
-    // The verdict is printed before the search for fixes, or at the end if there is no such search.
-    let is_announced = Cell::new(false);
-    let print_verdict = |card: &JobCard<'_>, screen: &Screen| {
-        if !is_announced.replace(true) {
-            outputs.print(screen, |screen| card.text(arguments.verbose, screen.width, screen.colour));
-        }
+    // The verdict is printed before the search for fixes, and each fix once it is tested.
+    let shown_fixes = Cell::new(None);
+    let print_news = |card: &JobCard<'_>, screen: &Screen, is_last: bool| {
+        let (shown, &Screen { width, colour, .. }) = (shown_fixes.replace(Some(card.audit.fixes.len())), screen);
+        let verdict = if shown.is_none() { card.text(arguments.verbose, width, colour) } else { String::new() };
+        let fixes = card.fixes_text(shown.unwrap_or(0), is_last, arguments.verbose, width, colour);
+        let closing = if is_last { card.closing_text(arguments.verbose, width, colour) } else { String::new() };
+        outputs.print(screen, |_| verdict + &fixes + &closing);
     };
     let operator = Operator {
         stop: &INTERRUPTED,
@@ -227,11 +237,11 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
         announce: &|audit, secrets| {
             let (words, variables) = &redacted_flags(secrets);
             progress.suspend(|| {
-                print_verdict(
-                    &JobCard { audit, command: format!("{} audit {words}", program::started()), variables },
-                    screen,
-                );
-                screen.note("audit: trying fixes on the unmodified job; --no-fixes skips this");
+                let command = format!("{} audit {words}", program::started());
+                print_news(&JobCard { audit, command, variables }, screen, false);
+                if audit.fixes.is_empty() {
+                    screen.note("audit: trying fixes on the unmodified job; --no-fixes skips this");
+                }
             });
         },
     };
@@ -255,8 +265,7 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
     outputs.try_write(Flag::Junit, screen, || shared.junit());
     outputs.write(Flag::Markdown, screen, || shared.markdown());
     outputs.write(Flag::Report, screen, || shared.page());
-    print_verdict(&card, screen);
-    outputs.print(screen, |screen| card.fixes_text(arguments.verbose, screen.width, screen.colour));
+    print_news(&card, screen, true);
     if std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
         screen.annotate(&shared.annotations(path_in_repository));
     }

@@ -12,6 +12,7 @@ use fencepost_servers::process::poll;
 
 use super::{Deferral, Halt, QUIET, Run, Until};
 use crate::error::Error;
+use crate::execution::call;
 use crate::execution::client::ending_of;
 use crate::execution::idle::SETTLING_TIMES_MAX;
 use crate::execution::watch::{PROBE, Watch};
@@ -133,7 +134,7 @@ impl Run<'_, '_> {
                 let quiet = match ending {
                     // A service that has only accepted the job does it afterwards.
                     Ending::Responded(Some(202)) => self.testbed.pace.quiet + QUIET,
-                    Ending::Responded(Some(_)) => self.testbed.pace.quiet,
+                    _ if ending.is_answer() => self.testbed.pace.quiet,
                     _ => Duration::ZERO,
                 };
                 if self.ending(index).is_some() || watch.quiet_since.elapsed() >= quiet {
@@ -216,9 +217,14 @@ impl Run<'_, '_> {
     /// responded.
     fn poll_ending(&self, index: usize) -> Option<Ending> {
         let instance = &self.instances[index];
+        let exit = || Some(Ending::Exited(instance.host.as_ref()?.process.reap()?.code()));
         let current = || match &instance.response {
+            // A function that gives no answer has ended its process.
+            Some(response) if instance.call_output.is_some() => {
+                response.get()?.as_ref().map(call::ending_of).or_else(exit)
+            }
             Some(response) => response.get().map(|response| ending_of(response.as_ref())),
-            None => Some(Ending::Exited(instance.host.as_ref()?.process.reap()?.code())),
+            None => exit(),
         };
         self.ending(index).cloned().or_else(current)
     }

@@ -7,9 +7,12 @@
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use super::{Testbed, overdue};
+use fencepost_servers::process::poll;
+
+use super::{SETUP_TIMEOUT, Testbed, overdue};
 use crate::error::Error;
-use crate::execution::client::{ending_of, excerpt_of, send_request};
+use crate::execution::call;
+use crate::execution::client::{ending_of, excerpt_of};
 use crate::execution::instance::Host;
 use crate::execution::placeholder::{Identity, PreparationStep, preparation_steps};
 use crate::record::{Ending, Program};
@@ -51,9 +54,12 @@ impl Testbed<'_> {
     /// timeout, so the user gets a hint once it sits idle on other ports.
     fn start_service(&mut self, line: &str, client: usize) -> Result<Host, Error> {
         let (guard, operator, earlier) = (self.guard, self.operator, self.guard.listeners());
-        let service = self.spawn("the service", line, client)?;
+        let (name, goal) = match self.job.is_function() {
+            true => ("the interpreter", "import the function and wait for its calls"),
+            false => ("the service", "listen on 127.0.0.1 at the port in $PORT"),
+        };
+        let service = self.spawn(name, line, client)?;
         let (mut hint, mut sampled, mut asleep) = (None, Instant::now(), Duration::ZERO);
-        let goal = "listen on 127.0.0.1 at the port in $PORT";
         // A second copy of the same command, or one that is restarted for a fix, would only repeat the
         // warning.
         let is_first_start = self.patch.is_none() && (client == 0 || line != self.job.command);
@@ -85,10 +91,27 @@ impl Testbed<'_> {
         }
     }
 
-    /// Runs the steps of `--prepare`.
-    pub(super) fn prepare_service(&mut self) -> Result<(), Error> {
+    /// Starts the services, and runs the steps of the preparation.
+    pub(super) fn run_steps(&mut self) -> Result<(), Error> {
+        // Functions prepare the data in a process of their own, so that no instance inherits what they leave in
+        // memory. A web service gets the steps itself, and may create its tables when it starts.
+        match self.job.steps().find_map(Preparation::trigger) {
+            Some(first) if first.is_call() => {
+                let line = call::command(&self.identities[0].command(&self.job.command), Some(first));
+                self.services[0] = Some(Rc::new(self.start_service(&line, 0)?));
+                self.prepare_service()?;
+                self.discard_service(0);
+                self.servers.end_sessions(None);
+                self.start_services().map(drop)
+            }
+            _ => self.start_services().and_then(|_| self.prepare_service()),
+        }
+    }
+
+    fn prepare_service(&mut self) -> Result<(), Error> {
         self.identities.iter_mut().for_each(Identity::log_out);
-        for (number, PreparationStep { preparation, is_personal }) in (1..).zip(preparation_steps(self.job)) {
+        let numbers = usize::from(self.job.setup_step.is_none())..;
+        for (number, PreparationStep { preparation, is_personal }) in numbers.zip(preparation_steps(self.job)) {
             for instance in 0..=usize::from(is_personal) {
                 let result = match preparation {
                     _ if self.is_stopped() => return Err(Error::Interrupted),
@@ -97,9 +120,11 @@ impl Testbed<'_> {
                         self.call(name.as_ref(), request, instance, is_personal)
                     }
                 };
+                let step = if number == 0 { "--setup".to_owned() } else { format!("step {number} of --prepare") };
                 let whose = if instance > 0 { " for the second instance" } else { "" };
-                result.map_err(|problem| {
-                    Error::Refused(format!("step {number} of --prepare{whose}: {problem}"))
+                result.map_err(|problem| match self.is_stopped() {
+                    true => Error::Interrupted,
+                    false => Error::Refused(format!("{step}{whose}: {problem}")),
                 })?;
             }
         }
@@ -130,8 +155,12 @@ impl Testbed<'_> {
         let request = self.identities[instance].request(template, self.job, true)?;
         redact::learn_request(&request, self.secrets);
         let service = self.services.iter().flatten().next().ok_or("there is no service\nadd --request")?;
-        let (method, path) = (&template.method, &template.path);
-        let response = send_request(service.port(), &request, Some(self.job.timeout));
+        let (is_call, start) = (request.is_call(), service.process.tail.total());
+        let limit = if is_call { self.job.timeout.max(SETUP_TIMEOUT) } else { self.job.timeout };
+        // The wait for the response must not keep the user from stopping the audit.
+        let pending = service.trigger(request).map_err(|error| error.to_string())?;
+        poll(limit, || pending.get().is_some() || self.is_stopped());
+        let response = pending.get().cloned().flatten();
         if let Some(response) = &response {
             redact::learn_response(response, self.secrets);
         }
@@ -140,15 +169,19 @@ impl Testbed<'_> {
             failed => {
                 let result = failed
                     .as_ref()
-                    .map(|response| excerpt_of(response, self.secrets))
+                    .map(|response| excerpt_of(response, is_call, self.secrets))
                     .unwrap_or("no response".to_owned());
                 let advice = match ending_of(failed.as_ref()) {
                     Ending::Responded(Some(..500)) => {
                         "correct the request, or add the steps that it needs".to_owned()
                     }
-                    _ => format!("the service's output ends with:\n{}", service.output().join("\n")),
+                    _ if is_call => {
+                        call::await_output(&service.process.tail, start);
+                        format!("its output ends with:\n{}", service.output(start).join("\n"))
+                    }
+                    _ => format!("the service's output ends with:\n{}", service.output(0).join("\n")),
                 };
-                return Err(format!("{method} {path} got {result}\n{advice}"));
+                return Err(format!("{} got {result}\n{advice}", template.name()));
             }
         };
         // A step that runs once, such as a shared login, runs as the first instance and serves the second

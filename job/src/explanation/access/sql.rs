@@ -28,6 +28,10 @@ const STACK_BYTES: usize = 256 << 20;
 
 /// Returns the accesses of a statement, or none if it is too long or cannot be parsed.
 pub(crate) fn sql_accesses(text: &str, server: Server) -> Vec<DataAccess> {
+    // The parser expects the rows of a COPY to follow it.
+    if let Some(copy) = pattern!(r"(?is)^\s*COPY\s+([^\s(]+)\s*(?:\([^()]*\))?\s*FROM\b").captures(text) {
+        return vec![DataAccess { verb: Verb::Insert, ..selected(&&copy[1], "", None) }];
+    }
     let parse = || {
         let dialect: &dyn Dialect =
             if server == Server::Mysql { &MySqlDialect {} } else { &PostgreSqlDialect {} };
@@ -78,7 +82,7 @@ fn is_column(expr: &Expr) -> bool {
 fn identifying_value(expr: &Expr) -> Option<String> {
     let Expr::Value(value) = unwrapped(expr) else { return None };
     let text = value.to_string().trim_matches('\'').to_lowercase();
-    (pattern!(r"^[\w@-]+$").is_match(&text) && !matches!(value.value, Value::Boolean(_))).then_some(text)
+    (pattern!(r"^(?:[\w@-]+|[\w.+-]+@[\w.-]+)$").is_match(&text) && !matches!(value.value, Value::Boolean(_))).then_some(text)
 }
 
 /// Splits a condition at each `AND`.
@@ -96,6 +100,8 @@ fn conjuncts(expr: &Expr) -> Vec<&Expr> {
 fn term_of(expr: &Expr) -> Term {
     use BinaryOperator::{Eq, Gt, GtEq, Lt, LtEq, NotEq, PGOverlap};
     let filter = Term::Filter(unqualified(expr));
+    let is_range = pattern!(r" (?:[<>]=?|&&|@>|<@|BETWEEN|OVERLAPS) ").is_match(&expr.to_string());
+    let other = if is_range { Term::Range } else { Term::Other };
     match expr {
         Expr::BinaryOp { left, op, right } => {
             // `9 > low` means `low < 9`.
@@ -104,7 +110,7 @@ fn term_of(expr: &Expr) -> Term {
             let sql = unqualified(subject);
             match op {
                 // A comparison of two columns has no given value.
-                _ if is_column(given) => Term::Other,
+                _ if is_column(given) => other,
                 // Tests such as `active = true` and `state <> 'cancelled'` are taken to be the same in each
                 // call.
                 Eq if matches!(unwrapped(given), Expr::Value(value) if matches!(value.value, Value::Boolean(_))) => {
@@ -121,7 +127,7 @@ fn term_of(expr: &Expr) -> Term {
                     Term::Below(sql, matches!(op, LtEq | GtEq))
                 }
                 Lt | LtEq | Gt | GtEq => Term::Above(sql, matches!(op, LtEq | GtEq)),
-                _ => Term::Other,
+                _ => other,
             }
         }
         Expr::IsNull(_) | Expr::IsNotNull(_) | Expr::IsTrue(_) | Expr::IsFalse(_) => filter,
@@ -133,7 +139,7 @@ fn term_of(expr: &Expr) -> Term {
         }
         Expr::UnaryOp { op: UnaryOperator::Not, expr } if is_column(expr) => filter,
         _ if is_column(expr) => filter,
-        _ => Term::Other,
+        _ => other,
     }
 }
 
@@ -404,6 +410,7 @@ mod tests {
             ("UPDATE wallets SET balance = 5 WHERE id = 2", false, true),
             ("UPDATE wallets SET note = 'balance'", false, false),
             ("INSERT INTO wallets (id) VALUES (3)", false, false),
+            (r#"COPY public."Wallets"(id, balance) FROM STDIN (FORMAT binary)"#, true, false),
             ("WITH gone AS (DELETE FROM wallets RETURNING 1) SELECT 1", true, false),
         ] {
             assert_eq!(

@@ -49,7 +49,9 @@ impl History<'_> {
                 // Then a missing refusal, or a duplicate in the data that was read stale.
                 !(difference.harm == Harm::Unrefused
                     || difference.harm == Harm::Doubled && self.concerns(read, difference)),
-                // Then the data that the read guards.
+                // Then the data that the read guards. Extra rows elsewhere say more than another value there.
+                !(self.concerns(read, difference) && difference.harm != Harm::Different),
+                !(difference.is_count && difference.harm == Harm::Doubled && self.is_done_after(read, difference)),
                 !self.concerns(read, difference),
                 // A row that is missing only because another took its place says less than that other.
                 difference.is_count && difference.actual == "0",
@@ -76,6 +78,12 @@ impl History<'_> {
             };
         }
         self.duplicates(race).into_iter().chain(differences).collect()
+    }
+
+    /// Returns `true` if the reader has written to the place of a difference after its read.
+    fn is_done_after(&self, read: &Operation<'_>, difference: &Difference) -> bool {
+        let mut later = self.writes().filter(|act| act.sent.instance == read.sent.instance && act.index > read.index);
+        later.any(|act| self.concerns(act, difference))
     }
 
     /// Returns the number of rows with the values that a responsible check has found missing. The comparison
@@ -243,6 +251,10 @@ impl History<'_> {
                     format!("{start}, and {reader}, relying on its old read, {action} {target}{at_act}.")
                 }
             }
+            Anomaly::LostWork if read.index < write.index => {
+                format!("{reader} read {data}{at_read} before {writer} changed it{at_write}, and so left out work that a serial run does.")
+            }
+            Anomaly::LostWork => format!("{start}, and so {reader} left out work that a serial run does."),
             Anomaly::ReadSkew => {
                 format!("{start}, and {reader} then read {target} with {writer}'s change in it{at_act}.")
             }
@@ -266,6 +278,7 @@ impl History<'_> {
                 place_name(read)
             ),
         };
-        (Cycle { anomaly, story, data: name, storage: read.sent.server.storage() }, highlights)
+        let misses_row = write.access.verb == Verb::Insert;
+        (Cycle { anomaly, story, data: name, storage: read.sent.server.storage(), misses_row }, highlights)
     }
 }

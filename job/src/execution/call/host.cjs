@@ -1,0 +1,45 @@
+// Calls a Node.js function for each request of the audit, as `call.rs` describes. It runs as `node -e`.
+"use strict";
+
+/** @param {string} target */
+async function find(target) {
+  const [file, name] = target.split(":");
+  const loaded = await import(require("node:url").pathToFileURL(file).href);
+  const names = name.split(".");
+  // The exports of a CommonJS module are its default export.
+  let [owner, found] = [undefined, names[0] in loaded ? loaded : loaded.default];
+  for (const part of names) [owner, found] = [found, found?.[part]];
+  if (typeof found !== "function") throw new Error(`${file} exports no function ${name}`);
+  return found.bind(owner);
+}
+
+/**
+ * Returns a value as JSON. A result that has none, such as one with a cycle, is no failure of the function.
+ * @param {unknown} value
+ */
+function jsonOf(value) {
+  try {
+    return JSON.stringify(value ?? null, (_, item) => (typeof item === "bigint" ? String(item) : item));
+  } catch {
+    return "null";
+  }
+}
+
+/** @type {import("node:http").RequestListener} */
+async function call(request, response) {
+  const [target, values] = /** @type {[string, unknown]} */ (await require("node:stream/consumers").json(request));
+  let body;
+  try {
+    body = jsonOf(await (await find(target))(...(Array.isArray(values) ? values : [values])));
+  } catch (error) {
+    console.error(error);
+    response.statusCode = 500;
+    body = error instanceof Error ? `${error.constructor.name}: ${error.message}` : `Error: ${error}`;
+  }
+  response.statusMessage = " ";
+  process.stdout.write("\f\n", () => response.end(body));
+}
+
+find(String(process.argv.pop())).then(() =>
+  require("node:http").createServer(call).listen(Number(process.env.PORT), "127.0.0.1"),
+);

@@ -1,0 +1,83 @@
+"""Calls a Python function for each request of the audit, as `call.rs` describes. It runs as `python3 -c`."""
+
+from __future__ import annotations
+
+import functools
+import importlib
+import json
+import os
+import socket
+import sys
+import threading
+import traceback
+from collections.abc import Awaitable
+from typing import Any
+
+# The event loop of async functions. It keeps running, because a pool belongs to the loop that opened it.
+loop: Any = None
+
+
+def find(target: str) -> Any:
+    module, _, name = target.rpartition(":")
+    if module.endswith(".py"):
+        directory, module = os.path.split(module[:-3])
+        sys.path.insert(0, directory)
+    return functools.reduce(getattr, name.split("."), importlib.import_module(module))
+
+
+def wait_for(result: Awaitable[object]) -> object:
+    import asyncio
+
+    async def awaited() -> object:
+        return await result
+
+    global loop
+    if loop is None:
+        loop = asyncio.new_event_loop()
+        threading.Thread(target=loop.run_forever, daemon=True).start()
+    return asyncio.run_coroutine_threadsafe(awaited(), loop).result()
+
+
+def plain(value: object, depth: int = 4) -> object:
+    """Returns a value as JSON data. Of a model, that is the fields which need no query."""
+    if value is None or isinstance(value, (str, int, float)):
+        return value
+    if depth and isinstance(value, (list, tuple)):
+        return [plain(item, depth - 1) for item in value]
+    fields = value if isinstance(value, dict) else getattr(value, "__dict__", None)
+    if fields is None:
+        return str(value)
+    return {str(name): plain(item, depth - 1) for name, item in fields.items() if depth and str(name)[:1] != "_"}
+
+
+def call(target: str, arguments: Any) -> tuple[int, str]:
+    try:
+        result = find(target)(**arguments) if isinstance(arguments, dict) else find(target)(*arguments)
+        return 200, json.dumps(plain(wait_for(result) if isinstance(result, Awaitable) else result))
+    except BaseException as error:
+        if isinstance(error, SystemExit) and not error.code:
+            return 200, "null"
+        traceback.print_exception(type(error), error, error.__traceback__ and error.__traceback__.tb_next)
+        return 500, f"{type(error).__name__}: {error}"
+
+
+def serve() -> None:
+    target = sys.argv.pop()
+    if "DJANGO_SETTINGS_MODULE" in os.environ:
+        importlib.import_module("django").setup()
+    find(target)
+    with socket.create_server(("127.0.0.1", int(os.environ["PORT"]))) as server:
+        while True:
+            with server.accept()[0] as connection, connection.makefile("rb") as request:
+                # The audit also connects only to see that the process is ready.
+                if b"\r\n" not in iter(request.readline, b""):
+                    continue
+                status, body = call(*json.loads(request.readline()))
+                print("\f", flush=True)
+                content = body.encode(errors="replace")
+                connection.sendall(b"HTTP/1.1 %d \r\nContent-Length: %d\r\n\r\n%b" % (status, len(content), content))
+                # A child that the function has forked would keep the connection open.
+                connection.shutdown(socket.SHUT_WR)
+
+
+serve()

@@ -148,9 +148,16 @@ fn late_work(testbed: &mut Testbed<'_>, state: &State) -> Result<Option<Duration
     let started = Instant::now();
     let mut data = normaliser.normalise(state, &ClockAdvance::default());
     let (lifetimes, mut delay) = (&state.lifetimes, None);
+    // The amount of traffic at the last reading. The data cannot change without any.
+    let mut seen = None;
     while started.elapsed() < LATE_WORK_MAX {
         thread::sleep(LATE_WORK_SAMPLING);
+        let traffic = Some(testbed.servers.gate.log().traffic);
+        if traffic == seen {
+            continue;
+        }
         let Ok(state) = testbed.servers.read()? else { continue };
+        seen = traffic;
         let current = normaliser.normalise(&state, &ClockAdvance::default());
         // A key that expires is no work of the service.
         let has_expired = |(row, count): (&Row, i64)| {

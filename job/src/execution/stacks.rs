@@ -1,6 +1,6 @@
 //! Takes the stacks of a job's process while the gate holds one of its requests.
 //!
-//! This happens only in extra runs after the verdict, and only on Linux, where `/proc` shows which process has the
+//! Stacks are taken only in extra runs after the verdict, and only on Linux, where `/proc` shows which process has the
 //! request's connection. `explanation::source` then picks the line that has sent the request.
 //!
 //! Java and Go print their stacks on a signal, which ends a Go program. Python, Node.js, Ruby and PHP load a hook
@@ -48,9 +48,13 @@ const DUMP_BYTES_MAX: usize = 8 << 20;
 /// A request by its instance and its identity there.
 pub(crate) type Wanted = (usize, RequestId);
 
-/// The stacks that have been taken so far, and the hooks with which that is done.
+/// The directory `$FENCEPOST_STACKS`, with the hooks.
+pub(crate) struct Hooks(Directory);
+
+/// The stacks that have been taken so far.
 pub(crate) struct Sampler {
-    directory: Directory,
+    /// The directory of the hooks.
+    directory: PathBuf,
     /// The directory beneath which the sources of a Java program are.
     source_root: PathBuf,
     java_sources: Option<java::Sources>,
@@ -63,8 +67,8 @@ pub(crate) struct Sampler {
     go_programs: BTreeMap<PathBuf, bool>,
 }
 
-impl Sampler {
-    pub(crate) fn new(wanted: BTreeSet<Wanted>, source_root: &Path) -> io::Result<Sampler> {
+impl Hooks {
+    pub(crate) fn new() -> io::Result<Hooks> {
         let directory = Directory::new()?;
         let root = directory.path();
         fs::create_dir(root.join("bin"))?;
@@ -72,21 +76,12 @@ impl Sampler {
         os::make_private(&root.join("bin/php"))?;
         let settings = format!("ffi.enable=true\nauto_prepend_file='{}/hook.php'\n", root.display());
         fs::write(root.join("hook.ini"), settings)?;
-        let (taken, unhooked, go_programs) = Default::default();
-        Ok(Sampler {
-            directory,
-            source_root: source_root.canonicalize()?,
-            java_sources: None,
-            wanted,
-            taken,
-            unhooked,
-            go_programs,
-        })
+        Ok(Hooks(directory))
     }
 
     /// Makes a command load the hooks, in addition to what its variables already name.
     pub(crate) fn prepare(&self, command: &mut Command) {
-        let root = self.directory.path();
+        let root = self.0.path();
         let mut prepend = |name: &str, value: OsString, separator: &str| {
             let inherited = variable_of(command, name).filter(|inherited| !inherited.is_empty());
             command.env(name, Vec::from_iter([value].into_iter().chain(inherited)).join(separator.as_ref()));
@@ -104,6 +99,14 @@ impl Sampler {
         command.env("PHP_INI_SCAN_DIR", scanned.join(":".as_ref()));
         // The inherited level could be `none`, which prints no stacks.
         command.env("GOTRACEBACK", "all").env("FENCEPOST_STACKS", root);
+    }
+}
+
+impl Sampler {
+    pub(crate) fn new(hooks: &Hooks, wanted: BTreeSet<Wanted>, source_root: &Path) -> io::Result<Sampler> {
+        let (directory, source_root) = (hooks.0.path().to_owned(), source_root.canonicalize()?);
+        let (taken, unhooked, go_programs) = Default::default();
+        Ok(Sampler { directory, source_root, java_sources: None, wanted, taken, unhooked, go_programs })
     }
 
     /// Takes the stacks for a held request, if they are still needed. `host` is the instance's command, and
@@ -142,7 +145,7 @@ impl Sampler {
 
     /// Asks a process's hook for its stacks, and returns the file for the answer. Node.js writes it only later.
     fn ask(&mut self, id: u32, port: u16) -> Option<PathBuf> {
-        let root = self.directory.path();
+        let root = &self.directory;
         let (question, answer) =
             (root.join(format!("{id}.question")), root.join(format!("{id}-{}", self.taken.len())));
         fs::write(&question, format!("{}\n{port}\n", answer.display())).ok()?;
@@ -207,15 +210,15 @@ fn catches(id: u32, signal: Signal) -> bool {
 
 /// Returns `true` if a process has a TCP connection to a port.
 fn is_connected(id: u32, port: u16) -> bool {
-    let tables =
-        ["tcp", "tcp6"].map(|name| fs::read_to_string(format!("/proc/{id}/net/{name}")).unwrap_or_default());
-    let socket_to_port = |row: &str| {
+    let links = entries(Path::new(&format!("/proc/{id}/fd"))).filter_map(|link| link.read_link().ok());
+    let sockets = Vec::from_iter(links.filter(|to| to.to_string_lossy().starts_with("socket:")));
+    let is_to_port = |row: &str| {
         // The third column is the remote address, and the tenth the socket's inode.
         let columns: Vec<_> = row.split_whitespace().collect();
-        let inode = columns.get(9).filter(|_| columns[2].ends_with(&format!(":{port:04X}")))?;
-        Some(PathBuf::from(format!("socket:[{inode}]")))
+        let inode = columns.get(9).filter(|_| columns[2].ends_with(&format!(":{port:04X}")));
+        inode.is_some_and(|inode| sockets.contains(&format!("socket:[{inode}]").into()))
     };
-    let sockets: Vec<_> = tables.iter().flat_map(|table| table.lines()).filter_map(socket_to_port).collect();
-    entries(Path::new(&format!("/proc/{id}/fd")))
-        .any(|link| link.read_link().is_ok_and(|to| sockets.contains(&to)))
+    // The kernel takes milliseconds to list a table, so none is read in vain.
+    let is_in = |table| fs::read_to_string(format!("/proc/{id}/net/{table}")).is_ok_and(|rows| rows.lines().any(is_to_port));
+    !sockets.is_empty() && ["tcp", "tcp6"].into_iter().any(is_in)
 }

@@ -23,7 +23,7 @@ use fencepost_servers::process::{self, poll};
 use super::call;
 use super::instance::Host;
 use super::placeholder::Identity;
-use super::stacks::Sampler;
+use super::stacks::{Hooks, Sampler};
 use crate::error::Error;
 use crate::guard::Guard;
 use crate::guard::workspace::Workspace;
@@ -97,6 +97,8 @@ pub(crate) struct Testbed<'a> {
     patch: Option<Patch>,
     /// The relays through which that fix changes the job's requests, if it needs any.
     pub(crate) relays: Option<Relays>,
+    /// The hooks that processes load while stacks are taken. A function always has them, which saves importing it again.
+    hooks: Option<Hooks>,
     /// The taker of stacks, during the runs that find the source lines of a failure.
     pub(super) sampler: Option<Sampler>,
     pub(crate) operator: &'a Operator<'a>,
@@ -150,6 +152,7 @@ impl<'a> Testbed<'a> {
             secrets,
             patch: None,
             relays: None,
+            hooks: job.is_function().then(Hooks::new).and_then(Result::ok),
             sampler: None,
             operator,
             guard,
@@ -283,7 +286,7 @@ impl<'a> Testbed<'a> {
             &self.guard.outranking,
         )?;
         command.envs(call::HOSTS.into_iter().filter(|_| self.job.is_function()));
-        self.sampler.iter().for_each(|sampler| sampler.prepare(&mut command));
+        self.hooks.iter().for_each(|hooks| hooks.prepare(&mut command));
         Ok(Host::spawn(name, command, self.guard)?)
     }
 

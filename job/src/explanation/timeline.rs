@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use fencepost_input::quantity::written_duration;
+use fencepost_servers::wire::Answer;
 
 use super::Evidence;
 use super::cycle::Basis;
@@ -126,12 +127,18 @@ pub(crate) fn timeline_of(
             steps.push(Step { time: granted, event: Event { is_key, ..begin }, masked_text: None });
         }
         let answer = if let Basis::Read(answer) = basis { Some(answer).filter(|read| read.index == index) } else { None };
+        let cycle_step = highlights.get(&index).copied().flatten();
+        // A lock that holds is only context, and its line would look like a suspect.
+        let is_context = cycle_step.is_none()
+            && exchange.locks_rows()
+            && exchange.summary.is_in_transaction
+            && exchange.summary.answer != Answer::Nothing;
         let event = Event {
-            cycle_step: highlights.get(&index).copied().flatten(),
+            cycle_step,
             is_key: key.iter().any(|key| *key == index || commits[*key] == Some(index)),
             is_responsible: answer.is_some(),
             stale_values: answer.map(|answer| answer.values.clone()).unwrap_or_default(),
-            location: locations.get(&index).filter(|_| key.contains(&index)).cloned(),
+            location: locations.get(&index).filter(|_| key.contains(&index) && !is_context).cloned(),
             ..request(exchange, profile)
         };
         let masked_text = Some(&exchange.masked_text);

@@ -81,7 +81,7 @@ fn outcome(event: &Event) -> String {
         EventKind::Acquire => "(takes the lock)".to_owned(),
         EventKind::Release => "(releases the lock)".to_owned(),
         _ if !event.stale_values.is_empty() => format!("→ {}", stale_values(event)),
-        _ if event.is_responsible => format!("→ {} (stale)", one_line(&event.result)),
+        _ if event.is_responsible => format!("→ stale: {}", one_line(&event.result)),
         // The response to a write or a commit is only an acknowledgement.
         EventKind::Write => String::new(),
         _ if event.result.is_empty()

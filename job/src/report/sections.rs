@@ -4,6 +4,7 @@
 use fencepost_reports::document::{Block, CheckRow};
 use fencepost_reports::numbers::counted;
 use fencepost_reports::signal::Label;
+use fencepost_reports::status::Status;
 use fencepost_reports::wording::{enumeration, one_line};
 
 use super::conclusion::Conclusion;
@@ -92,7 +93,7 @@ impl JobCard<'_> {
                 blocks.push(self.rerun_section(finding));
             }
         }
-        blocks.extend([Block::Gap, self.conditions(is_verbose)]);
+        blocks.extend([Block::Gap].into_iter().chain(self.conditions(is_verbose)));
         let moot = audit.results.iter().filter(|result| result.is_moot);
         let moot: Vec<_> = moot.map(|result| result.condition.name().to_owned()).collect();
         if !moot.is_empty() {
@@ -126,11 +127,17 @@ impl JobCard<'_> {
         Block::details(title, "", blocks)
     }
 
-    /// Returns a row for each condition that is not moot, and unless `is_verbose`, that applies to the job. `--require`
-    /// moves a caution among those that decide.
-    fn conditions(&self, is_verbose: bool) -> Block {
-        let (mut decisive, mut cautions) = (Vec::new(), Vec::new());
+    /// Returns a row for each condition that is not moot. `--require` moves a caution among those that decide.
+    ///
+    /// Unless `is_verbose`, a condition that does not apply is left out, and one that has passed is only named if no
+    /// remark qualifies the verdict.
+    fn conditions(&self, is_verbose: bool) -> Vec<Block> {
+        let (mut decisive, mut cautions, mut passed) = (Vec::new(), Vec::new(), Vec::new());
         for result in self.audit.results.iter().filter(|result| !result.is_moot && (is_verbose || !result.is_absent)) {
+            if !is_verbose && result.status == Status::Passed && (result.explanation.is_empty() || self.is_caution(result)) {
+                passed.push(result.condition.name().to_owned());
+                continue;
+            }
             let group = if self.is_caution(result) { &mut cautions } else { &mut decisive };
             group.push(CheckRow {
                 result: self.outcome(result).label(),
@@ -142,7 +149,10 @@ impl JobCard<'_> {
         }
         let groups =
             [("Conditions, from the weakest", decisive), ("Cautions (exit 0 without --require)", cautions)];
-        Block::Checks(groups.into_iter().filter(|(_, rows)| !rows.is_empty()).collect())
+        let groups = Vec::from_iter(groups.into_iter().filter(|(_, rows)| !rows.is_empty()));
+        let opening = if groups.is_empty() { "Conditions that passed" } else { "Others that passed" };
+        let passed = (!passed.is_empty()).then(|| Block::text(format!("{opening}: {}.", enumeration(&passed))));
+        (!groups.is_empty()).then_some(Block::Checks(groups)).into_iter().chain(passed).collect()
     }
 
     /// Returns the command that repeats only the schedule of this finding.

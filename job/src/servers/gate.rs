@@ -69,6 +69,8 @@ pub(crate) struct Log {
     /// The number of requests and responses of each instance so far. A change shows that it is making
     /// progress.
     pub(crate) activity: BTreeMap<usize, usize>,
+    /// The number of all requests and responses so far, including those between runs.
+    pub(crate) traffic: usize,
     /// The instance to which each client's requests now belong.
     pub(crate) owners: [usize; CLIENTS],
     /// The request of instance A whose response is to be lost.
@@ -142,6 +144,7 @@ impl Log {
 
     /// Applies `change` to each open exchange of a connection, and drops those from `open` that have ended.
     fn update(&mut self, connection: (usize, u16), mut change: impl FnMut(&mut Exchange)) {
+        self.traffic += 1;
         self.open.retain(|index| {
             let exchange = &mut self.exchanges[*index];
             if (exchange.node, exchange.session) == connection {
@@ -203,6 +206,7 @@ impl Observer for Gate {
     ) -> (usize, Option<Interference>) {
         let server = self.servers[node];
         let log = &mut *self.log();
+        log.traffic += 1;
         log.has_named_view |= requests.iter().any(|request| names_view(&request.text));
         // Subscriptions and isolation levels are recorded even for requests that are not held. The comparison
         // leaves out the messages that the job itself listens to.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Testbed;
 use crate::comparison::profile::Profile;
-use crate::execution::stacks::{Sampler, Wanted};
+use crate::execution::stacks::{Hooks, Sampler, Wanted};
 use crate::record::stack::Samples;
 use crate::runner::{Abort, Experiment, Runner};
 
@@ -18,9 +18,13 @@ impl Testbed<'_> {
         wanted: BTreeSet<Wanted>,
     ) -> Samples {
         let mut missing = wanted.len();
-        self.sampler = Sampler::new(wanted, &self.job.directory()).ok().filter(|_| cfg!(target_os = "linux"));
-        // A service loads a hook only when it starts.
-        self.services = Default::default();
+        let had_hooks = self.hooks.is_some();
+        if !had_hooks {
+            // A service loads a hook only when it starts.
+            (self.hooks, self.services) = (Hooks::new().ok(), Default::default());
+        }
+        let hooks = self.hooks.as_ref().filter(|_| cfg!(target_os = "linux"));
+        self.sampler = hooks.and_then(|hooks| Sampler::new(hooks, wanted, &self.job.directory()).ok());
         // A Go program gives one sample and dies, so this goes on for as long as each run adds one.
         while self.sampler.is_some() {
             let result = self.trial(profile, experiment);
@@ -29,7 +33,10 @@ impl Testbed<'_> {
                 break;
             }
         }
-        self.services = Default::default();
-        self.sampler.take().map(Sampler::finish).unwrap_or_default()
+        let samples = self.sampler.take().map(Sampler::finish).unwrap_or_default();
+        if !had_hooks {
+            (self.services, self.hooks) = Default::default();
+        }
+        samples
     }
 }

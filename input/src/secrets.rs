@@ -160,10 +160,11 @@ impl Secrets {
     /// Redacts some values, each after the name of its column, key or field, which can be empty. If they have several
     /// secrets, those become `***#1`, `***#2` and so on, so that a reader still sees which are equal.
     pub fn redact_numbered(&self, values: Vec<(String, &mut String)>) {
-        let spans_of = |(name, value): &(String, &mut String)| match names::is_secret(name, Context::Data, value) {
-            true => vec![Span { range: 0..value.len(), name: name.clone() }],
-            false => self.spans(value),
-        };
+        let spans_of =
+            |(name, value): &(String, &mut String)| match names::is_secret(name, Context::Data, value) {
+                true => vec![Span { range: 0..value.len(), name: name.clone() }],
+                false => self.spans(value),
+            };
         let (spans, mut numbers) = (Vec::from_iter(values.iter().map(spans_of)), BTreeMap::new());
         for ((_, value), spans) in values.iter().zip(&spans) {
             for Span { range, .. } in spans {
@@ -171,7 +172,9 @@ impl Secrets {
                 numbers.entry(value[range.clone()].to_owned()).or_insert(next);
             }
         }
-        let mask = |secret: &str| if numbers.len() > 1 { format!("{MASK}#{}", numbers[secret]) } else { MASK.to_owned() };
+        let mask = |secret: &str| {
+            if numbers.len() > 1 { format!("{MASK}#{}", numbers[secret]) } else { MASK.to_owned() }
+        };
         for ((_, value), spans) in values.into_iter().zip(spans) {
             *value = masked_with(value, spans, mask);
         }

@@ -187,8 +187,11 @@ impl Attempt<'_> {
         }
         announce(&[], self.testbed.secrets);
         let Attempt { testbed, variants } = self;
-        FixSearch { testbed, variants, job: &audit.job, condition: *condition, finding }
-            .run(search_results, candidates, announce)
+        FixSearch { testbed, variants, job: &audit.job, condition: *condition, finding }.run(
+            search_results,
+            candidates,
+            announce,
+        )
     }
 }
 

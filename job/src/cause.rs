@@ -51,9 +51,9 @@ pub(crate) fn investigate(
     (testbed.operator.stage)("finding the responsible read");
     let is_deadlock = finding.cycle.as_ref().is_some_and(|cycle| cycle.anomaly == Anomaly::Deadlock);
     // After a kill or a lost response, the instances do not overlap.
-    let has_race =
-        !experiment.schedule.condition.is_caution() && !is_deadlock && finding.harm != Harm::Stuck;
-    let mut inquiry = Inquiry { testbed, profile, serial_runs: serial_runs.clone(), experiment, record, finding };
+    let has_race = !experiment.schedule.condition.is_caution() && !is_deadlock && finding.harm != Harm::Stuck;
+    let mut inquiry =
+        Inquiry { testbed, profile, serial_runs: serial_runs.clone(), experiment, record, finding };
     let basis = match (has_race && may_run).then(|| inquiry.responsible_read()) {
         _ if !has_race => Basis::NoRace,
         Some(Ok(Some(read))) => Basis::Read(read),
@@ -173,7 +173,8 @@ impl Inquiry<'_, '_> {
     /// the delay of some later request that has removed it.
     fn is_too_early(&mut self, read: usize) -> Result<bool, Abort> {
         let exchanges = &self.record.exchanges;
-        let next = (read + 1..exchanges.len()).find(|next| exchanges[*next].instance == exchanges[read].instance);
+        let next =
+            (read + 1..exchanges.len()).find(|next| exchanges[*next].instance == exchanges[read].instance);
         // The failed run is that experiment if the other instance has ended, or done all that it could, by then.
         let schedule = self.experiment.schedule;
         let is_known = |next: &usize| {

@@ -221,7 +221,8 @@ pub(crate) fn explain_crash(
 ) -> Finding {
     let Participant { ending, output, refusal, .. } = &record.instances[crash.instance];
     let actor = if crash.instance == A { "A" } else { "B" };
-    let phrase = |refusal| ending.as_ref().map(|(ending, _)| ending.describe_with(refusal)).unwrap_or_default();
+    let phrase =
+        |refusal| ending.as_ref().map(|(ending, _)| ending.describe_with(refusal)).unwrap_or_default();
     let ending = phrase(None);
     // Most runtimes print a stack or a version after the error itself.
     let error_line = output.iter().rfind(|line| line.contains("Error: ")).or(output.last());
@@ -311,7 +312,10 @@ impl<'h> Story<'h> {
         let concerns_lock = !matches!(
             mistake,
             None | Some(
-                Mistake::NoLock | Mistake::IgnoredRowCount(_) | Mistake::NoIdempotencyKey | Mistake::DeleteAfterRead(_)
+                Mistake::NoLock
+                    | Mistake::IgnoredRowCount(_)
+                    | Mistake::NoIdempotencyKey
+                    | Mistake::DeleteAfterRead(_)
             )
         );
         if let Some((first, last)) = key.first().copied().zip(key.last().copied()).filter(|_| concerns_lock) {
@@ -326,7 +330,9 @@ impl<'h> Story<'h> {
         }
         key.extend(mentioned.into_iter().flatten());
         // The story may say that the read saw the snapshot that an earlier request took.
-        let from_snapshot = race.filter(|Race { read, write, .. }| read.sent.reads_snapshot() && read.sent.ended > write.committed);
+        let from_snapshot = race.filter(|Race { read, write, .. }| {
+            read.sent.reads_snapshot() && read.sent.ended > write.committed
+        });
         key.extend(from_snapshot.map(|race| transaction_start(&history.record.exchanges, race.read.index)));
         let highlights = causes.into_iter().chain(steps.into_iter().flatten()).collect();
         Story { race, cycle, mistake, differences, highlights, key }

@@ -196,7 +196,8 @@ impl<'a> JobAuditor<'a> {
         let evidence = attempt.explain(&mut audit, &search_results, may_run);
         if may_run {
             audit.fixes = attempt.try_fixes(&audit, search_results, evidence, |fixes, secrets| {
-                let (mut verdict, mut secrets) = (JobAudit { fixes: fixes.to_vec(), ..audit.clone() }, secrets.clone());
+                let (mut verdict, mut secrets) =
+                    (JobAudit { fixes: fixes.to_vec(), ..audit.clone() }, secrets.clone());
                 publish(&mut verdict, guard, &mut secrets);
                 (operator.announce)(&verdict, &secrets);
             });

@@ -106,7 +106,10 @@ pub(crate) enum Ending {
 
 impl Ending {
     pub(crate) fn is_success(&self) -> bool {
-        matches!(self, Ending::Exited(Some(0)) | Ending::Responded(Some(..400)) | Ending::Returned | Ending::Idle)
+        matches!(
+            self,
+            Ending::Exited(Some(0)) | Ending::Responded(Some(..400)) | Ending::Returned | Ending::Idle
+        )
     }
 
     /// Returns `true` if the process has answered a request or a call, and awaits the next.

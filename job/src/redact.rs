@@ -103,7 +103,15 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets, rewrite: fn
         texts.extend([problem, advice].into_iter().chain(output));
         all_differences.extend(differences);
     }
-    for ConditionResult { explanation, finding, condition: _, status: _, schedules: _, is_moot: _, is_absent: _ } in results
+    for ConditionResult {
+        explanation,
+        finding,
+        condition: _,
+        status: _,
+        schedules: _,
+        is_moot: _,
+        is_absent: _,
+    } in results
     {
         texts.push(explanation);
         if let Some(Finding {
@@ -124,7 +132,9 @@ pub(crate) fn job_audit(audit: &mut JobAudit, secrets: &mut Secrets, rewrite: fn
             all_events.extend(events);
             texts.push(message);
             texts.extend(
-                cycle.iter_mut().flat_map(|Cycle { story, data, anomaly: _, storage: _, misses_row: _ }| [story, data]),
+                cycle
+                    .iter_mut()
+                    .flat_map(|Cycle { story, data, anomaly: _, storage: _, misses_row: _ }| [story, data]),
             );
             texts.extend(mistake.iter_mut().flat_map(mistake_texts));
         }
@@ -184,7 +194,17 @@ fn location_texts(
 
 fn job_texts(job: &mut Job) -> Vec<&mut String> {
     let Job {
-        command, rival, setup, setup_step, checks, headers, request, rival_request, preparations, responses, ..
+        command,
+        rival,
+        setup,
+        setup_step,
+        checks,
+        headers,
+        request,
+        rival_request,
+        preparations,
+        responses,
+        ..
     } = job;
     let mut texts =
         Vec::from_iter([command].into_iter().chain(rival).chain(setup).chain(checks).chain(headers));

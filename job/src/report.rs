@@ -53,7 +53,14 @@ impl JobCard<'_> {
     }
 
     /// Renders the fixes that have been tried, except the first `shown`. With `is_last`, untested advice follows.
-    pub fn fixes_text(&self, shown: usize, is_last: bool, is_verbose: bool, width: usize, colour: bool) -> String {
+    pub fn fixes_text(
+        &self,
+        shown: usize,
+        is_last: bool,
+        is_verbose: bool,
+        width: usize,
+        colour: bool,
+    ) -> String {
         let advice = fixes::untested_advice(self.audit).filter(|_| is_last);
         let fixes = self.audit.fixes.iter().skip(shown).chain(&advice);
         let blocks = Vec::from_iter(fixes.flat_map(|fix| fixes::described(fix, is_verbose)));
@@ -167,7 +174,7 @@ impl JobCard<'_> {
     fn name(&self) -> String {
         let job = &self.audit.job;
         one_line(&match &job.request {
-            Some(call) if call.is_call() => call.name(),
+            Some(call) if call.is_call() => call.to_string(),
             Some(request) => format!("{} ({})", job.command, request.name()),
             None => job.command.clone(),
         })

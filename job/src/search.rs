@@ -364,9 +364,7 @@ impl Search<'_> {
             _ if !tally.is_moot() => tally.result(condition),
             // The first search has shown whether the condition can be tested. Here, no work may be left to
             // take over.
-            Scope::Decisive => {
-                ConditionResult::absent(condition, "It does not arise after earlier runs.")
-            }
+            Scope::Decisive => ConditionResult::absent(condition, "It does not arise after earlier runs."),
             _ => without_trials(condition, &self.profile, &self.server_info, self.time_skip),
         })
     }

@@ -6,6 +6,7 @@ mod addresses;
 mod effects;
 mod fixes;
 mod frameworks;
+mod functions;
 mod search;
 mod secrets;
 mod setup;

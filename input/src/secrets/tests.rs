@@ -2,6 +2,20 @@ use proptest::prelude::*;
 
 use super::*;
 
+#[test]
+fn different_secrets_among_compared_values_get_different_masks() {
+    let redacted = |values: &[(&str, &str)]| {
+        let mut texts = Vec::from_iter(values.iter().map(|(_, text)| text.to_string()));
+        let names = values.iter().map(|(name, _)| name.to_string());
+        Secrets::default().redact_numbered(names.zip(&mut texts).collect());
+        texts
+    };
+    let values =
+        [("api_key", "Zq7x9Lm2"), ("api_key", "Hq4Zt8Wm"), ("", "SET password='Zq7x9Lm2'"), ("n", "7")];
+    assert_eq!(redacted(&values), ["***#1", "***#2", "SET password='***#1'", "7"]);
+    assert_eq!(redacted(&values[1..2]), ["***"]);
+}
+
 fn knowing(settings: &[(&str, &str)]) -> Secrets {
     let mut secrets = Secrets::default();
     secrets

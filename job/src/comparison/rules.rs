@@ -431,12 +431,15 @@ impl Mismatch<'_> {
         let is_sent = |value: &str| {
             let mut writes = self.serial_runs[two_runs].exchanges.iter().filter(|sent| sent.mentions(place));
             let words = Vec::from_iter(words_of(value));
-            writes.any(|sent| Vec::from_iter(words_of(&sent.text)).windows(words.len().max(1)).any(|own| own == words))
+            writes.any(|sent| {
+                Vec::from_iter(words_of(&sent.text)).windows(words.len().max(1)).any(|own| own == words)
+            })
         };
         let is_replaced = |difference: &Difference| {
             let idle_changes = differences(&self.data_of(&self.serial_runs[two_runs].state), &first_changes);
             let is_same = |idle: &Difference| (&idle.name, &idle.row) == (&difference.name, &difference.row);
-            !difference.is_count && idle_changes.iter().any(|idle| is_same(idle) && !idle.is_count && is_sent(&idle.actual))
+            !difference.is_count
+                && idle_changes.iter().any(|idle| is_same(idle) && !idle.is_count && is_sent(&idle.actual))
         };
         if is_written_when_idle
             && second_changes.places().iter().all(|other| !self.is_read(other))

@@ -8,7 +8,8 @@
 //!            500       ValueError: already paid
 //! ```
 //!
-//! The host prints [`END_OF_CALL`] before it responds, which shows that all output of the call has been read.
+//! The host prints [`END_OF_CALL`] before it responds, which shows that all output of the call has been read. The
+//! header `Idle: true` says that the call has left nothing running.
 
 use std::time::Duration;
 
@@ -52,6 +53,11 @@ pub(super) fn ending_of(Parsed { start, text, .. }: &Parsed) -> Ending {
         true => Ending::Returned,
         false => Ending::Raised(text.split(':').next().unwrap_or_default().to_owned()),
     }
+}
+
+/// Returns `true` if a response shows that no work can follow it, except on requests that are already under way.
+pub(super) fn is_idle(response: &Parsed) -> bool {
+    response.header("idle") == Some("true")
 }
 
 /// Waits for the rest of what a call has printed since its host's output had the length `start`.

@@ -158,7 +158,8 @@ impl<'a> Testbed<'a> {
                     if testbed.guard.admits_lanes()
                         && let Ok(original) = blueprint.get_or_init(|| testbed.blueprint())
                     {
-                        lanes.extend((0..lane_count).map(|_| scope.spawn(move || run_lane(original, shared))));
+                        lanes
+                            .extend((0..lane_count).map(|_| scope.spawn(move || run_lane(original, shared))));
                     }
                 };
                 let result = search(&mut Parallel {
@@ -176,7 +177,9 @@ impl<'a> Testbed<'a> {
             });
 
             let errors = reports.iter().filter_map(|report| report.error.as_ref());
-            if errors.chain(blueprint.get().and_then(|result| result.as_ref().err())).any(|error| !matches!(error, Error::Interrupted))
+            if errors
+                .chain(blueprint.get().and_then(|result| result.as_ref().err()))
+                .any(|error| !matches!(error, Error::Interrupted))
                 && self.job.parallel.is_some()
                 && !std::mem::replace(&mut self.has_lost_lane, true)
             {

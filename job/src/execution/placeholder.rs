@@ -89,7 +89,11 @@ pub(crate) fn has_placeholders(job: &Job) -> bool {
     ];
     // A setup command runs once, as it is.
     let is_filled = |setting: &Setting| *setting != Setting::Setup || job.setup.is_none();
-    settings.into_iter().filter(is_filled).flat_map(|setting| job.values(setting)).any(|text| uses(&text, &BUILT_IN))
+    settings
+        .into_iter()
+        .filter(is_filled)
+        .flat_map(|setting| job.values(setting))
+        .any(|text| uses(&text, &BUILT_IN))
 }
 
 /// The values and the session of one instance, as a client of a service.

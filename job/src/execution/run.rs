@@ -229,6 +229,8 @@ impl<'r, 'a> Run<'r, 'a> {
             call::await_output(&host.process.tail, start);
         }
         let body = response.iter().filter_map(|response| response.get()?.as_ref());
+        self.testbed.may_work_late |=
+            body.clone().any(|parsed| call_output.is_none() || !call::is_idle(parsed));
         let body = body.map(|Parsed { start, text, .. }| format!("{start} {}", shorten(text, ANSWER_WIDTH)));
         // The output of a web service is only its log.
         let output = (response.is_none() || call_output.is_some()).then(|| self.output(index));

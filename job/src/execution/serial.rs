@@ -35,9 +35,11 @@ pub(crate) fn run_serially(
     order: &Order,
     purpose: Purpose,
 ) -> Result<Vec<SerialRun>, Abort> {
+    testbed.may_work_late = false;
     let turns = run_once(testbed, order, purpose)?;
     // The wait takes real time, and a fix or a second search on the same data changes nothing about it.
-    let is_new = purpose == Purpose::WarmUp && testbed.watched_orders.insert((order.clone(), testbed.is_equal));
+    let is_new =
+        purpose == Purpose::WarmUp && testbed.watched_orders.insert((order.clone(), testbed.is_equal));
     let last = turns.last().filter(|_| is_new);
     let Some(delay) = last.map(|turn| late_work(testbed, &turn.state)).transpose()?.flatten() else {
         return Ok(turns);
@@ -150,7 +152,9 @@ fn late_work(testbed: &mut Testbed<'_>, state: &State) -> Result<Option<Duration
     let (lifetimes, mut delay) = (&state.lifetimes, None);
     // The amount of traffic at the last reading. The data cannot change without any.
     let mut seen = None;
-    while started.elapsed() < LATE_WORK_MAX {
+    // A request that is already under way shows at once.
+    let limit = if testbed.may_work_late { LATE_WORK_MAX } else { 2 * LATE_WORK_SAMPLING };
+    while started.elapsed() < if delay.is_some() { LATE_WORK_MAX } else { limit } {
         thread::sleep(LATE_WORK_SAMPLING);
         let traffic = Some(testbed.servers.gate.log().traffic);
         if traffic == seen {

@@ -219,6 +219,8 @@ fn is_connected(id: u32, port: u16) -> bool {
         inode.is_some_and(|inode| sockets.contains(&format!("socket:[{inode}]").into()))
     };
     // The kernel takes milliseconds to list a table, so none is read in vain.
-    let is_in = |table| fs::read_to_string(format!("/proc/{id}/net/{table}")).is_ok_and(|rows| rows.lines().any(is_to_port));
+    let is_in = |table| {
+        fs::read_to_string(format!("/proc/{id}/net/{table}")).is_ok_and(|rows| rows.lines().any(is_to_port))
+    };
     !sockets.is_empty() && ["tcp", "tcp6"].into_iter().any(is_in)
 }

@@ -75,6 +75,8 @@ pub(crate) struct Testbed<'a> {
     pub(crate) has_unknown_channel: bool,
     /// Each program that is a service, with whether a request to it on the prepared data has succeeded.
     pub(super) first_responses: BTreeSet<(Program, bool)>,
+    /// Whether a service has responded without showing that it has finished, since this was last cleared.
+    pub(super) may_work_late: bool,
     /// The orders after which the current data has been watched for late work, with the value of `is_equal`.
     pub(super) watched_orders: BTreeSet<(Order, bool)>,
     /// The values of the placeholders for the job and for its rival.
@@ -141,6 +143,7 @@ impl<'a> Testbed<'a> {
             },
             has_unknown_channel: false,
             first_responses: BTreeSet::new(),
+            may_work_late: false,
             watched_orders: BTreeSet::new(),
             identities: [1, 2].map(Identity::new),
             is_equal: false,

@@ -27,8 +27,8 @@ use crate::comparison::profile::Profile;
 use crate::record::exchange::{Exchange, Server, commits, transaction_before, words_of};
 use crate::record::state::Place;
 use crate::record::{A, Record, Timestamp};
-use crate::result::{Difference, NoLine};
 use crate::result::fix::Anomaly;
+use crate::result::{Difference, NoLine};
 
 /// The most requests of one fingerprint that are examined at each end of an instance's run. The search for
 /// cycles compares operations with each other, which would take too long for a loop over a large batch.
@@ -349,12 +349,7 @@ impl<'r> History<'r> {
         let act = later.min_by_key(|act| !self.is_damaged(act)).filter(|_| !self.lacks_write);
         let anomaly = if act.is_some() { Anomaly::IndirectCheckThenAct } else { Anomaly::LostWork };
         let act = act.unwrap_or(read);
-        Some(Race {
-            anomaly,
-            read,
-            write: stale.map_or(act, |stale| stale.write),
-            act,
-        })
+        Some(Race { anomaly, read, write: stale.map_or(act, |stale| stale.write), act })
     }
 
     fn rank(&self, Race { anomaly, read, write, act }: Race<'_>) -> Rank {

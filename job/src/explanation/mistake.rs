@@ -120,13 +120,18 @@ pub(crate) fn ineffective_lock(history: &History<'_>, Race { read, .. }: Race<'_
 /// Detects a key that one instance deletes before its commit, and that the other then fills from the old data.
 fn early_invalidation(history: &History<'_>, Race { read, write, act, .. }: Race<'_>) -> Option<Named> {
     let deletes_key = |sent: &Exchange| {
-        sent.instance == write.sent.instance && sent.granted < write.committed && deletes(sent, &act.access.place)
+        sent.instance == write.sent.instance
+            && sent.granted < write.committed
+            && deletes(sent, &act.access.place)
     };
     let fills_cache =
         read.sent.server.is_database() && (act.sent.server, act.access.verb) == (Server::Redis, Verb::Change);
     let offset =
         history.record.exchanges[write.index..].iter().position(deletes_key).filter(|_| fills_cache)?;
-    Some(Named { mistake: Mistake::EarlyInvalidation(act.access.place.clone()), requests: vec![write.index + offset] })
+    Some(Named {
+        mistake: Mistake::EarlyInvalidation(act.access.place.clone()),
+        requests: vec![write.index + offset],
+    })
 }
 
 /// Detects a key to which one instance adds, between the other's read of it and its deletion.
@@ -179,8 +184,11 @@ impl Evidence<'_> {
     /// Returns the index of each instance's first attempt at a lock.
     fn first_acquires(&self) -> Vec<usize> {
         let first = |instance| {
-            let is_attempt = |sent: &Exchange| sent.instance == instance && self.profile.acquires.contains(sent);
-            let is_it = |sent: &Exchange| self.grant(instance).map_or(is_attempt(sent), |grant| std::ptr::eq(grant, sent));
+            let is_attempt =
+                |sent: &Exchange| sent.instance == instance && self.profile.acquires.contains(sent);
+            let is_it = |sent: &Exchange| {
+                self.grant(instance).map_or(is_attempt(sent), |grant| std::ptr::eq(grant, sent))
+            };
             self.record.exchanges.iter().position(is_it)
         };
         [A, B].into_iter().filter_map(first).collect()
@@ -254,7 +262,8 @@ impl Evidence<'_> {
         };
         let write = [A, B].into_iter().find_map(goes_on)?;
         let index = self.record.exchanges.iter().position(|sent| std::ptr::eq(sent, write))?;
-        let mut accesses = self.history.operations.iter().filter(|own| own.index == index && own.access.verb != Verb::Read);
+        let mut accesses =
+            self.history.operations.iter().filter(|own| own.index == index && own.access.verb != Verb::Read);
         let table = accesses.next().map_or("a table", |own| &own.access.place);
         Some(Named { mistake: Mistake::IgnoredRowCount(table.to_owned()), requests: vec![index] })
     }
@@ -337,15 +346,21 @@ impl Evidence<'_> {
         let (exchanges, lock) = (&self.record.exchanges, &self.record.exchanges[index]);
         let is_lock = |sent: &Exchange| {
             // With `SKIP LOCKED`, the same statement locks another row for each instance.
-            let locks_a_row = sent.locks_rows() && sent.summary.answer != Answer::Nothing && !sent.names.contains("skip");
+            let locks_a_row =
+                sent.locks_rows() && sent.summary.answer != Answer::Nothing && !sent.names.contains("skip");
             self.profile.acquires.has_succeeded(sent) || locks_a_row && sent.summary.is_in_transaction
         };
         // A row lock ends with its transaction.
         let lasts = !lock.locks_rows()
             || !exchanges[until].server.is_database()
             || transaction_before(exchanges, until).any(|sent| std::ptr::eq(sent, lock));
-        let is_same = |other: &Exchange| other.instance != lock.instance && lock_of(other) == lock_of(lock) && is_lock(other);
-        exchanges.iter().position(is_same).filter(|_| lock.instance == exchanges[until].instance && is_lock(lock) && lasts)
+        let is_same = |other: &Exchange| {
+            other.instance != lock.instance && lock_of(other) == lock_of(lock) && is_lock(other)
+        };
+        exchanges
+            .iter()
+            .position(is_same)
+            .filter(|_| lock.instance == exchanges[until].instance && is_lock(lock) && lasts)
     }
 
     /// Detects a lock that both instances take, and that the reader of the race takes only between its read and
@@ -358,9 +373,12 @@ impl Evidence<'_> {
 
     /// Detects a read that is stale although its instance holds a lock that both take.
     fn bypassed_lock(&self) -> Option<Named> {
-        let Race { read, write, .. } = self.race.filter(|race| race.read.sent.instance != race.write.sent.instance)?;
-        let is_released = |sent: &Exchange| sent.instance == read.sent.instance && self.profile.releases.contains(sent);
-        let mut earlier = (0..read.index).rev().take_while(|index| !is_released(&self.record.exchanges[*index]));
+        let Race { read, write, .. } =
+            self.race.filter(|race| race.read.sent.instance != race.write.sent.instance)?;
+        let is_released =
+            |sent: &Exchange| sent.instance == read.sent.instance && self.profile.releases.contains(sent);
+        let mut earlier =
+            (0..read.index).rev().take_while(|index| !is_released(&self.record.exchanges[*index]));
         let (lock, other) = earlier.find_map(|index| Some((index, self.shared_lock(index, read.index)?)))?;
         let data = read.access.place.clone();
         let (mistake, requests) = if write.index < other {

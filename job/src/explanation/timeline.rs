@@ -126,7 +126,11 @@ pub(crate) fn timeline_of(
             let begin = event(exchange.instance, "BEGIN".to_owned(), String::new(), EventKind::Request);
             steps.push(Step { time: granted, event: Event { is_key, ..begin }, masked_text: None });
         }
-        let answer = if let Basis::Read(answer) = basis { Some(answer).filter(|read| read.index == index) } else { None };
+        let answer = if let Basis::Read(answer) = basis {
+            Some(answer).filter(|read| read.index == index)
+        } else {
+            None
+        };
         let cycle_step = highlights.get(&index).copied().flatten();
         // A lock that holds is only context, and its line would look like a suspect.
         let is_context = cycle_step.is_none()
@@ -183,7 +187,8 @@ pub(crate) fn timeline_of(
             Fault::Resume => ("resumes".to_owned(), EventKind::Fault),
         };
         let is_stop = matches!((fault, basis), (Fault::Pause(_), Basis::Nothing(_)));
-        let event = Event { is_key: kind == EventKind::Loss || is_stop, ..event(A, action, String::new(), kind) };
+        let event =
+            Event { is_key: kind == EventKind::Loss || is_stop, ..event(A, action, String::new(), kind) };
         steps.push(Step { time: *time, event, masked_text: None });
     }
     for (instance, participant) in record.instances.iter().enumerate() {

@@ -44,9 +44,13 @@ pub(crate) fn without_trials(
 ) -> ConditionResult {
     let reason = match condition {
         Condition::Expiry => return without_lease(profile, server_info, skip),
-        Condition::Wait => "No instance was seen to wait for a lock, other than a row's, that covers a write.",
+        Condition::Wait => {
+            "No instance was seen to wait for a lock, other than a row's, that covers a write."
+        }
         Condition::Session => "No advisory or named lock was seen.",
-        Condition::Errors => return ConditionResult::not_tested(condition, "The interleavings did not all pass."),
+        Condition::Errors => {
+            return ConditionResult::not_tested(condition, "The interleavings did not all pass.");
+        }
         Condition::Order | Condition::Kill | Condition::LostResponse => {
             "The job takes effect in its last request."
         }

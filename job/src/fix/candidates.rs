@@ -81,7 +81,9 @@ pub(crate) fn candidates_for(
         let brief_lock = ineffective_lock(&history, race)
             .filter(|lock| matches!(lock.mistake, Mistake::LockWithoutTransaction(_)));
         candidates.extend(
-            brief_lock.filter(|_| can_use_transaction).map(|lock| section.transaction_around(lock.requests[0])),
+            brief_lock
+                .filter(|_| can_use_transaction)
+                .map(|lock| section.transaction_around(lock.requests[0])),
         );
         // A deadlock comes from the order of row locks, which neither more of them nor an isolation level changes.
         let is_deadlock = race.anomaly == Anomaly::Deadlock;
@@ -103,9 +105,11 @@ pub(crate) fn candidates_for(
         });
         // It protects only the transactions that ask for it, and so is no substitute for a unique index.
         let fits_anomaly = !matches!(race.anomaly, Anomaly::Deadlock | Anomaly::DuplicateInsert);
-        candidates.extend((can_use_transaction && fits_anomaly && can_roll_back).then(|| section.isolation()));
+        candidates
+            .extend((can_use_transaction && fits_anomaly && can_roll_back).then(|| section.isolation()));
         // A lock on a connection of its own is the very thing that fails under `session`.
-        if needs_lock && instances_exit && (section.uses_one_connection() || condition != Condition::Session) {
+        if needs_lock && instances_exit && (section.uses_one_connection() || condition != Condition::Session)
+        {
             candidates.push(section.session_lock());
         }
     }

@@ -51,7 +51,12 @@ impl Conclusion {
                 new(
                     signal,
                     &headline(finding),
-                    &format!("{} {damage} {} {}", message(finding), after_runs(finding), other_places(&finding.differences)),
+                    &format!(
+                        "{} {damage} {} {}",
+                        message(finding),
+                        after_runs(finding),
+                        other_places(&finding.differences)
+                    ),
                     &format!(
                         "{} {} {}",
                         cause(finding),

@@ -80,7 +80,10 @@ pub(super) fn summary(fix: &Fix) -> String {
 }
 
 /// Describes a fix. One that fails gets its SQL only if `is_verbose`, so that it is not pasted by mistake.
-pub(super) fn described(Fix { change, sql, consequence, status, evidence, .. }: &Fix, is_verbose: bool) -> Vec<Block> {
+pub(super) fn described(
+    Fix { change, sql, consequence, status, evidence, .. }: &Fix,
+    is_verbose: bool,
+) -> Vec<Block> {
     let consequence = if *status == FixStatus::Fails { "" } else { consequence };
     let mut blocks = vec![Block::led(label(*status), one_line(change))];
     if !sql.is_empty() && (is_verbose || *status != FixStatus::Fails) {

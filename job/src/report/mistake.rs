@@ -86,8 +86,10 @@ impl JobWording {
                 "Check the row count, and roll back if it is 0.",
             ),
             Mistake::EarlySnapshot(data) => (
-                "snapshot-before-lock",
-                format!("The transaction takes its snapshot before it gets the lock, so it reads {data} as it was then."),
+                "early-snapshot",
+                format!(
+                    "The transaction takes its snapshot before it gets the lock, so it reads {data} as it was then."
+                ),
                 "Run this transaction at READ COMMITTED, where each statement sees all that was committed before it.",
             ),
             Mistake::ChangeOutsideLock(data) => (

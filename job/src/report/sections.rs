@@ -133,8 +133,13 @@ impl JobCard<'_> {
     /// remark qualifies the verdict.
     fn conditions(&self, is_verbose: bool) -> Vec<Block> {
         let (mut decisive, mut cautions, mut passed) = (Vec::new(), Vec::new(), Vec::new());
-        for result in self.audit.results.iter().filter(|result| !result.is_moot && (is_verbose || !result.is_absent)) {
-            if !is_verbose && result.status == Status::Passed && (result.explanation.is_empty() || self.is_caution(result)) {
+        for result in
+            self.audit.results.iter().filter(|result| !result.is_moot && (is_verbose || !result.is_absent))
+        {
+            if !is_verbose
+                && result.status == Status::Passed
+                && (result.explanation.is_empty() || self.is_caution(result))
+            {
                 passed.push(result.condition.name().to_owned());
                 continue;
             }
@@ -151,7 +156,8 @@ impl JobCard<'_> {
             [("Conditions, from the weakest", decisive), ("Cautions (exit 0 without --require)", cautions)];
         let groups = Vec::from_iter(groups.into_iter().filter(|(_, rows)| !rows.is_empty()));
         let opening = if groups.is_empty() { "Conditions that passed" } else { "Others that passed" };
-        let passed = (!passed.is_empty()).then(|| Block::text(format!("{opening}: {}.", enumeration(&passed))));
+        let passed =
+            (!passed.is_empty()).then(|| Block::text(format!("{opening}: {}.", enumeration(&passed))));
         (!groups.is_empty()).then_some(Block::Checks(groups)).into_iter().chain(passed).collect()
     }
 

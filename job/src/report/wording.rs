@@ -33,13 +33,14 @@ pub(super) fn headline(finding: &Finding) -> String {
     let is_call = finding.differences.first().is_some_and(|first| first.storage == Storage::Http);
     let is_message = finding.differences.first().is_some_and(|first| first.is_message);
     let anomaly = finding.cycle.as_ref().map(|cycle| cycle.anomaly);
-    let outcome = finding.differences.first().map(|Difference { place, name, is_count, actual, expected, .. }| {
-        match is_count.then(|| actual.parse::<i64>().ok() > expected.parse().ok()) {
-            Some(true) => format!("leaves an extra record in {}", value(place)),
-            Some(false) => format!("leaves a record out of {}", value(place)),
-            None => format!("leaves a wrong value in {}", value(name)),
-        }
-    });
+    let outcome =
+        finding.differences.first().map(|Difference { place, name, is_count, actual, expected, .. }| {
+            match is_count.then(|| actual.parse::<i64>().ok() > expected.parse().ok()) {
+                Some(true) => format!("leaves an extra record in {}", value(place)),
+                Some(false) => format!("leaves a record out of {}", value(place)),
+                None => format!("leaves a wrong value in {}", value(name)),
+            }
+        });
     // The server may have refused the second row, and the damage is then elsewhere.
     let is_in_raced_data = match (&finding.cycle, finding.differences.first()) {
         (Some(cycle), Some(first)) => cycle.data.contains(&first.place),

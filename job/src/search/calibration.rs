@@ -242,7 +242,8 @@ fn check_endings(serial_runs: &SerialRuns, server_info: &ServerInfo) -> Result<(
                 _ if !server_info.has_connected => NO_CONNECTION,
                 _ => advice_after_failure(server_info, exchanges),
             };
-            let request = if let Ending::Raised(_) = ending { name } else { ["request", "second request"][program] };
+            let request =
+                if let Ending::Raised(_) = ending { name } else { ["request", "second request"][program] };
             return Err(obstacle(
                 &format!("The {request} fails even when it runs alone: {refusal}.{cause}"),
                 &with_advice_on_calls(advice, exchanges),

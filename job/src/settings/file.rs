@@ -165,7 +165,8 @@ mod tests {
 
     #[test]
     fn functions_survive_a_round_trip() {
-        let keys = "call = 'a:b [{{setup.id}}]'\nrival = 'a:c'\nprepare = 'u = f:user'\nsetup = 'f:all {\"n\": 2}'";
+        let keys =
+            "call = 'a:b [{{setup.id}}]'\nrival = 'a:c'\nprepare = 'u = f:user'\nsetup = 'f:all {\"n\": 2}'";
         let job = Job::parse("job.toml", &format!("{}\n{keys}", FORMAT_KEY.line())).unwrap();
         assert_eq!(Vec::from_iter(job.triggers().map(|call| call.name())), ["f:all", "f:user", "a:b", "a:c"]);
         assert_eq!(Job::parse("job.toml", &job.text()).unwrap(), job);

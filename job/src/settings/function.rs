@@ -33,7 +33,9 @@ pub(super) fn parse(text: &str) -> Option<Result<Trigger, String>> {
     let (path, body) = (parts[1].to_owned(), arguments.to_owned());
     Some(match problem {
         Some(problem) => Err(format!("{problem}\nfor example: {path} [7, \"EUR\"]")),
-        None => Ok(Trigger { method: String::new(), path, headers: Vec::new(), body, language: Some(language) }),
+        None => {
+            Ok(Trigger { method: String::new(), path, headers: Vec::new(), body, language: Some(language) })
+        }
     })
 }
 
@@ -46,7 +48,10 @@ fn a_function_is_told_from_a_command_and_needs_json() {
     };
     for (text, expected) in [
         ("billing.tasks:charge", "Python billing.tasks:charge"),
-        ("jobs/bill.py:Biller.run{\"id\": {{setup.id}}}", "Python jobs/bill.py:Biller.run {\"id\": {{setup.id}}}"),
+        (
+            "jobs/bill.py:Biller.run{\"id\": {{setup.id}}}",
+            "Python jobs/bill.py:Biller.run {\"id\": {{setup.id}}}",
+        ),
         ("./dist/mail.mjs:default [\"u{{instance}}\"]", "Node ./dist/mail.mjs:default [\"u{{instance}}\"]"),
         ("billing:charge(7)", "the arguments are not JSON"),
         ("billing:charge 7", "the arguments are neither"),

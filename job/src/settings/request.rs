@@ -231,7 +231,9 @@ impl FromStr for CannedResponse {
 
     fn from_str(text: &str) -> Result<CannedResponse, String> {
         match Trigger::parse(text, |_| true) {
-            Ok(Trigger { method, path, headers, body, .. }) if headers.is_empty() && path.starts_with('/') => {
+            Ok(Trigger { method, path, headers, body, .. })
+                if headers.is_empty() && path.starts_with('/') =>
+            {
                 Ok(CannedResponse { target: Some((method, path)), body })
             }
             _ if text.trim().starts_with(['{', '[']) => {

@@ -118,7 +118,8 @@ impl JobArguments {
     /// Returns the flags that were given, as settings of a job file. A repeated flag yields one for each value.
     fn settings(&self) -> Vec<(Setting, String)> {
         let isolate = (self.isolate || self.no_isolate).then(|| self.isolate.to_string());
-        let [no_fixes, all_fixes] = [self.no_fixes, self.all_fixes].map(|is_on| is_on.then(|| true.to_string()));
+        let [no_fixes, all_fixes] =
+            [self.no_fixes, self.all_fixes].map(|is_on| is_on.then(|| true.to_string()));
         let all = [
             (Setting::Job, self.job.as_slice()),
             (Setting::Call, self.call.as_slice()),
@@ -155,7 +156,9 @@ fn job_of(flags: &JobArguments, settings: &[(Setting, String)]) -> anyhow::Resul
     let mut job = match &flags.file {
         Some(path) => Job::load(path)?,
         None if flags.job.is_some() || flags.call.is_some() => Job::default(),
-        None => bail!("no job is selected\nadd --job 'COMMAND' or --call MODULE:FUNCTION, or name a job file"),
+        None => {
+            bail!("no job is selected\nadd --job 'COMMAND' or --call MODULE:FUNCTION, or name a job file")
+        }
     };
     for (setting, value) in settings {
         let value = match setting {
@@ -223,10 +226,13 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
     // The verdict is printed before the search for fixes, and each fix once it is tested.
     let shown_fixes = Cell::new(None);
     let print_news = |card: &JobCard<'_>, screen: &Screen, is_last: bool| {
-        let (shown, &Screen { width, colour, .. }) = (shown_fixes.replace(Some(card.audit.fixes.len())), screen);
-        let verdict = if shown.is_none() { card.text(arguments.verbose, width, colour) } else { String::new() };
+        let (shown, &Screen { width, colour, .. }) =
+            (shown_fixes.replace(Some(card.audit.fixes.len())), screen);
+        let verdict =
+            if shown.is_none() { card.text(arguments.verbose, width, colour) } else { String::new() };
         let fixes = card.fixes_text(shown.unwrap_or(0), is_last, arguments.verbose, width, colour);
-        let closing = if is_last { card.closing_text(arguments.verbose, width, colour) } else { String::new() };
+        let closing =
+            if is_last { card.closing_text(arguments.verbose, width, colour) } else { String::new() };
         outputs.print(screen, |_| verdict + &fixes + &closing);
     };
     let operator = Operator {

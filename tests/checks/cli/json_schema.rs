@@ -59,6 +59,7 @@ fn the_job_audit_schema_describes_a_race_and_an_untested_job() {
         harm: Harm::Unrefused,
         differences: Vec::new(),
         events: vec![Event {
+            is_responsible: true,
             time: Default::default(),
             instance: 0,
             action,
@@ -69,7 +70,9 @@ fn the_job_audit_schema_describes_a_race_and_an_untested_job() {
             stale_values: Vec::new(),
             location: None,
         }],
+        no_line: None,
         cycle: Some(Cycle {
+            misses_row: false,
             anomaly: Anomaly::LostUpdate,
             story: String::new(),
             data: "owner".to_owned(),

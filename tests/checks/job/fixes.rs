@@ -43,7 +43,7 @@ fn real_jobs_get_a_constraint_only_if_it_keeps_their_serial_runs() {
         assert_fixes(
             &sandbox,
             &format!("psql -qXv ON_ERROR_STOP=1 -f shell/{name}.sql"),
-            "--schema shell/rooms.sql",
+            "--schema shell/rooms.sql --all-fixes",
             expected,
         );
     }

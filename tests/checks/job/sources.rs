@@ -121,6 +121,34 @@ fn real_jobs_in_java_and_go_have_their_lines() {
 }
 
 #[test]
+#[ignore = "needs Redis and PostgreSQL: .ci/full runs it"]
+fn real_jobs_that_lose_work_get_only_a_line_that_an_experiment_has_shown() {
+    let sandbox = Sandbox::new("source-lost-work");
+    let source = include_str!("../../jobs/reports/lost_work.py");
+    for (name, flags, expected) in [
+        ("last_part", "", "left out work"),
+        ("bookmark", "", "but changes comments without it"),
+        ("save_views", "--rival lost_work:view --setup lost_work:view", "RENAME the key"),
+        ("copy_once", "", "COPY comments"),
+        ("early_snapshot", "", "takes its snapshot before it gets the lock"),
+        ("blind_pair", "", "No line is blamed"),
+    ] {
+        let mut command = sandbox.command(&format!("audit --schema lost_work.sql --no-fixes {flags}"));
+        command.args(["--call", &format!("lost_work:{name} [{{{{instance}}}}]")]).arg("--json");
+        command.arg(sandbox.path("a.json")).current_dir(format!("{ROOT}/tests/jobs/reports"));
+        let report = sandbox.run(command, 1).stdout;
+        assert_says(&report, &[expected]);
+        let card: Value = serde_json::from_str(&sandbox.read("a.json")).unwrap();
+        let steps = card["checks"][0]["finding"]["evidence"].as_array().unwrap();
+        let blamed =
+            steps.iter().find(|step| step["responsible"] == true).map(|step| &step["location"]["line"]);
+        let marked = source.lines().position(|line| line.ends_with(&format!("# {name}")));
+        assert_eq!(blamed, marked.map(|index| Value::from(index + 1)).as_ref(), "{report}");
+        assert_eq!(report.contains("lost_work.py:"), marked.is_some(), "{report}");
+    }
+}
+
+#[test]
 #[ignore = "needs PostgreSQL: .ci/full runs it"]
 fn real_jobs_are_explained_by_their_responsible_read() {
     let sandbox = Sandbox::new("source-reads");

@@ -36,7 +36,8 @@ async function call(request, response) {
     response.statusCode = 500;
     body = error instanceof Error ? `${error.constructor.name}: ${error.message}` : `Error: ${error}`;
   }
-  response.statusMessage = " ";
+  // Anything but a socket or a pipe, such as a timer, may lead to more work.
+  response.setHeader("Idle", String(process.getActiveResourcesInfo().every((kind) => /^(TCP\w+|Pipe)Wrap$/.test(kind))));
   process.stdout.write("\f\n", () => response.end(body));
 }
 

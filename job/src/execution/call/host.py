@@ -61,6 +61,15 @@ def call(target: str, arguments: Any) -> tuple[int, str]:
         return 500, f"{type(error).__name__}: {error}"
 
 
+def is_idle() -> bool:
+    """Returns whether no thread, greenlet or child process is left that could go on working."""
+    try:
+        os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+    except ChildProcessError:
+        return threading.active_count() == 1 and not {"gevent", "eventlet"} & sys.modules.keys()
+    return False
+
+
 def serve() -> None:
     target = sys.argv.pop()
     if "DJANGO_SETTINGS_MODULE" in os.environ:
@@ -75,7 +84,8 @@ def serve() -> None:
                 status, body = call(*json.loads(request.readline()))
                 print("\f", flush=True)
                 content = body.encode(errors="replace")
-                connection.sendall(b"HTTP/1.1 %d \r\nContent-Length: %d\r\n\r\n%b" % (status, len(content), content))
+                head = f"HTTP/1.1 {status} \r\nIdle: {json.dumps(is_idle())}\r\nContent-Length: {len(content)}\r\n\r\n"
+                connection.sendall(head.encode() + content)
                 # A child that the function has forked would keep the connection open.
                 connection.shutdown(socket.SHUT_WR)
 

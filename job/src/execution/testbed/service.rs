@@ -111,7 +111,8 @@ impl Testbed<'_> {
     fn prepare_service(&mut self) -> Result<(), Error> {
         self.identities.iter_mut().for_each(Identity::log_out);
         let numbers = usize::from(self.job.setup_step.is_none())..;
-        for (number, PreparationStep { preparation, is_personal }) in numbers.zip(preparation_steps(self.job)) {
+        for (number, PreparationStep { preparation, is_personal }) in numbers.zip(preparation_steps(self.job))
+        {
             for instance in 0..=usize::from(is_personal) {
                 let result = match preparation {
                     _ if self.is_stopped() => return Err(Error::Interrupted),
@@ -120,7 +121,8 @@ impl Testbed<'_> {
                         self.call(name.as_ref(), request, instance, is_personal)
                     }
                 };
-                let step = if number == 0 { "--setup".to_owned() } else { format!("step {number} of --prepare") };
+                let step =
+                    if number == 0 { "--setup".to_owned() } else { format!("step {number} of --prepare") };
                 let whose = if instance > 0 { " for the second instance" } else { "" };
                 result.map_err(|problem| match self.is_stopped() {
                     true => Error::Interrupted,

@@ -82,7 +82,8 @@ fn is_column(expr: &Expr) -> bool {
 fn identifying_value(expr: &Expr) -> Option<String> {
     let Expr::Value(value) = unwrapped(expr) else { return None };
     let text = value.to_string().trim_matches('\'').to_lowercase();
-    (pattern!(r"^(?:[\w@-]+|[\w.+-]+@[\w.-]+)$").is_match(&text) && !matches!(value.value, Value::Boolean(_))).then_some(text)
+    (pattern!(r"^(?:[\w@-]+|[\w.+-]+@[\w.-]+)$").is_match(&text) && !matches!(value.value, Value::Boolean(_)))
+        .then_some(text)
 }
 
 /// Splits a condition at each `AND`.

@@ -51,7 +51,9 @@ impl History<'_> {
                     || difference.harm == Harm::Doubled && self.concerns(read, difference)),
                 // Then the data that the read guards. Extra rows elsewhere say more than another value there.
                 !(self.concerns(read, difference) && difference.harm != Harm::Different),
-                !(difference.is_count && difference.harm == Harm::Doubled && self.is_done_after(read, difference)),
+                !(difference.is_count
+                    && difference.harm == Harm::Doubled
+                    && self.is_done_after(read, difference)),
                 !self.concerns(read, difference),
                 // A row that is missing only because another took its place says less than that other.
                 difference.is_count && difference.actual == "0",
@@ -82,7 +84,8 @@ impl History<'_> {
 
     /// Returns `true` if the reader has written to the place of a difference after its read.
     fn is_done_after(&self, read: &Operation<'_>, difference: &Difference) -> bool {
-        let mut later = self.writes().filter(|act| act.sent.instance == read.sent.instance && act.index > read.index);
+        let mut later =
+            self.writes().filter(|act| act.sent.instance == read.sent.instance && act.index > read.index);
         later.any(|act| self.concerns(act, difference))
     }
 
@@ -252,7 +255,9 @@ impl History<'_> {
                 }
             }
             Anomaly::LostWork if read.index < write.index => {
-                format!("{reader} read {data}{at_read} before {writer} changed it{at_write}, and so left out work that a serial run does.")
+                format!(
+                    "{reader} read {data}{at_read} before {writer} changed it{at_write}, and so left out work that a serial run does."
+                )
             }
             Anomaly::LostWork => format!("{start}, and so {reader} left out work that a serial run does."),
             Anomaly::ReadSkew => {

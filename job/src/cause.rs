@@ -106,21 +106,27 @@ impl Inquiry<'_, '_> {
             let serial = &self.serial_runs[&order].exchanges;
             let mut answers = stale_answers(&history, reader, serial, &self.profile.normaliser.mask);
             answers.retain(|answer| !self.has_own_item(&self.record.exchanges[answer.index]));
-            let Some(last) = self.last_that_cures(&answers)? else { continue };
+            let Some((last, cured)) = self.last_that_cures(&answers)? else { continue };
             // The reads of one snapshot cannot be held back separately, so their names decide among them.
             let point = self.deferral_point(last);
             answers.retain(|answer| self.deferral_point(answer.index) == point);
             let best = history.best_of(answers.iter().map(|answer| answer.index));
             answers.retain(|answer| best.is_none_or(|best| answer.index == best));
             if !self.is_too_early(last)? {
-                return Ok(answers.pop());
+                let rows_after_wait = |answer: &StaleAnswer| {
+                    let id = &self.record.exchanges[answer.index].id;
+                    Some(cured.of(reader).into_iter().find(|sent| sent.id == *id)?.returned.as_ref()?.count)
+                };
+                return Ok(answers
+                    .pop()
+                    .map(|answer| StaleAnswer { rows_after_wait: rows_after_wait(&answer), ..answer }));
             }
         }
         Ok(None)
     }
 
-    /// Returns `true` if the instances have got different answers to a read, which are those of two serial runs.
-    /// Each has then taken an item of its own, and neither has missed anything there.
+    /// Returns `true` if a read claims its rows, and the instances have got different answers, which are those of two
+    /// serial runs. Each has then taken an item of its own, and neither has missed anything there.
     fn has_own_item(&self, read: &Exchange) -> bool {
         let answer_in = |exchanges: &[&Exchange]| {
             exchanges.iter().find(|sent| sent.id == read.id).map(|sent| answer_of(sent))
@@ -132,7 +138,8 @@ impl Inquiry<'_, '_> {
                 turns.map(|turn| answer_in(&Vec::from_iter(&self.serial_runs.get(&turn)?.exchanges)));
             raced == [first.clone(), second.clone()] || raced == [second, first]
         };
-        raced.iter().all(Option::is_some)
+        !is_plain(read)
+            && raced.iter().all(Option::is_some)
             && raced[A] != raced[B]
             && [A, B].into_iter().any(|last| is_serial(&self.order_with_last(last)))
     }
@@ -149,7 +156,8 @@ impl Inquiry<'_, '_> {
     }
 
     /// Returns the index of the last read that removes the damage if it is held back, and then gets another answer.
-    fn last_that_cures(&mut self, answers: &[StaleAnswer]) -> Result<Option<usize>, Abort> {
+    /// Also returns that run.
+    fn last_that_cures(&mut self, answers: &[StaleAnswer]) -> Result<Option<(usize, Record)>, Abort> {
         let (mut curing, mut first_futile, mut last) = (0, answers.len(), None);
         while curing < first_futile {
             // The last read is the likeliest. After that, the search halves the rest.
@@ -161,10 +169,9 @@ impl Inquiry<'_, '_> {
                 continue;
             };
             // A plain read has no other effect than its answer, even if that cannot be decoded.
-            let is_plain = read.access == Access::Read && !read.locks_rows();
             let is_same = |sent: &&Exchange| sent.id == read.id && answer_of(sent) == answer_of(read);
             curing = next + 1;
-            last = (is_plain || !cured.of(read.instance).iter().any(is_same)).then_some(index);
+            last = (is_plain(read) || !cured.of(read.instance).iter().any(is_same)).then_some((index, cured));
         }
         Ok(last)
     }
@@ -244,6 +251,11 @@ impl Inquiry<'_, '_> {
         };
         Ok(Some((is_cured, trial.record)))
     }
+}
+
+/// Returns `true` if a read neither locks nor writes.
+fn is_plain(read: &Exchange) -> bool {
+    read.access == Access::Read && !read.locks_rows()
 }
 
 fn answer_of(sent: &Exchange) -> (String, Option<Arc<Returned>>) {

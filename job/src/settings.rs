@@ -246,7 +246,7 @@ impl Job {
             }
             Setting::Call => {
                 let usage = "this names no function\n\
-                             for example: billing.tasks:charge in Python, or jobs/billing.js:charge in Node.js";
+                             write MODULE:NAME, such as billing.tasks:charge in Python, or jobs/billing.js:charge in Node.js";
                 self.request = Some(call.ok_or(usage)??);
             }
             Setting::Request | Setting::RivalRequest | Setting::Header if self.is_function() => {

@@ -9,7 +9,7 @@ use anyhow::{bail, ensure};
 use fencepost_input::source::Source;
 use fencepost_scenarios::file::folder;
 
-use super::progress::reading;
+use super::progress::Progress;
 use super::screen::Screen;
 
 /// Returns the name by which messages refer to an input.
@@ -36,11 +36,28 @@ pub(super) fn source<'p>(
     if !metadata.is_file() {
         return buffered(name, file, memory);
     }
-    let bar = reading(metadata.len(), quiet);
+    let length = metadata.len();
     Ok(Source::new(name, move || {
-        bar.set_position(0);
-        Ok(bar.wrap_read(File::open(path)?))
+        Ok(Watched { file: File::open(path)?, length, done: 0, progress: Progress::reading(length, quiet) })
     }))
+}
+
+/// A file whose reading is shown as progress.
+struct Watched {
+    file: File,
+    length: u64,
+    /// The number of bytes that have been read.
+    done: u64,
+    progress: Progress,
+}
+
+impl Read for Watched {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.file.read(buffer)?;
+        self.done += count as u64;
+        self.progress.reach(self.done as f64 / self.length as f64, "reading");
+        Ok(count)
+    }
 }
 
 /// Reads a pipe into memory, because a check may need several passes.

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use fencepost_input::escape;
 use fencepost_reports::pace::{self, Pace, Work};
 use fencepost_review::review::Step;
-use indicatif::{ProgressBar, ProgressFinish, ProgressState, ProgressStyle};
+use indicatif::{ProgressBar, ProgressState, ProgressStyle};
 
 use super::interrupt::INTERRUPTED;
 
@@ -53,6 +53,21 @@ impl Progress {
         progress
     }
 
+    /// Like [`Progress::in_percent`], for work that is usually too brief for a bar. It prints only the periodic lines.
+    pub(super) fn without_bar(name: &str, quiet: bool) -> Progress {
+        let (work, bar) =
+            (Work { name: name.to_owned(), runs: 100, smaller: Vec::new() }, ProgressBar::hidden());
+        let reporter = if quiet { None } else { reporter(Pace::new(work, false).in_percent(), &bar) };
+        Progress { bar, reporter }
+    }
+
+    /// Starts the reading of a file, which is shown only if the file is large.
+    pub(super) fn reading(bytes: u64, quiet: bool) -> Progress {
+        // A log of text takes about a second at this size.
+        const LARGE: u64 = 4 << 20;
+        Progress::in_percent("reading", quiet || bytes < LARGE)
+    }
+
     /// Records the share of the work that is done, from 0 to 1, and names the current step.
     pub(super) fn reach(&self, share: f64, step: &str) {
         self.bar.set_position((share * 100.0) as u64);
@@ -84,20 +99,6 @@ impl Drop for Progress {
         }
         self.bar.finish_and_clear();
     }
-}
-
-/// Returns a progress bar for reading a file, hidden unless the file is large.
-pub(super) fn reading(bytes: u64, quiet: bool) -> ProgressBar {
-    // A log of text takes about a second at this size.
-    const LARGE: u64 = 4 << 20;
-    if quiet || bytes < LARGE || !io::stderr().is_terminal() {
-        return ProgressBar::hidden();
-    }
-    let style =
-        ProgressStyle::with_template("reading {wide_bar} {decimal_bytes}/{decimal_total_bytes}  {eta}");
-    ProgressBar::new(bytes)
-        .with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
-        .with_finish(ProgressFinish::AndClear)
 }
 
 fn bar(work: &Work) -> ProgressBar {

@@ -34,6 +34,7 @@ use fencepost_sim::fault::Fault;
 
 use super::loading::{file, load};
 use super::output::{Flag, Outputs};
+use super::progress::Progress;
 use super::report::files_of;
 use super::screen::{ClosedPipe, Screen};
 use super::{steps, trace, values};
@@ -234,7 +235,10 @@ fn simulate(
         runner::Options::default().for_load(scenario, *row)?;
     }
     let contradicts = |contradiction| RunError::Contradiction { row: *row, seed: config.seed, contradiction };
+    let progress = Progress::without_bar("replay", screen.is_quiet());
     let first_digest = runner::run_seed(config).map_err(contradicts)?.digest;
+    // The run is simulated twice, and then again for the advice.
+    progress.reach(0.25, "");
     let output = if arguments.trace.is_some() {
         let (output, steps) = trace::run(config);
         outputs.write(Flag::Trace, screen, || steps);
@@ -243,9 +247,11 @@ fn simulate(
         run::run_compact(config)
     };
     let result = runner::judge(config, &output).map_err(contradicts)?;
+    progress.reach(0.5, "");
     let RunOutput { workload, header, entries, .. } = &output;
     let heading = heading(&SavedRun::new(scenario, *row, config, first_digest), screen.width);
     let story = &Story::tested(Baseline::new(scenario, config, &result), &output, arguments.finding);
+    drop(progress);
     let mut parts = render(
         &Replay { heading, workload, header, entries, analysis: &result.analysis, story },
         arguments,

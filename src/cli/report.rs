@@ -15,6 +15,7 @@ use fencepost_scenarios::output::saved::{SavedRun, history_of};
 
 use super::output::{Flag, Outputs};
 use super::program;
+use super::progress::Progress;
 use super::screen::Screen;
 use page::{Part, page};
 
@@ -31,7 +32,7 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<u8> {
     let inputs = arguments.runs.iter().flat_map(|run| files_of(run));
     let outputs = Outputs::open(&[(Flag::Output, &Some(arguments.output.clone()))], inputs)?;
-    let mut parts = Vec::new();
+    let (mut parts, progress) = (Vec::new(), Progress::without_bar("report", screen.is_quiet()));
     for (number, run) in (1..).zip(&arguments.runs) {
         let labels = SavedRun::labels(run)?;
         let name = run.display().to_string();
@@ -50,7 +51,9 @@ pub(super) fn run(arguments: &Arguments, screen: &mut Screen) -> anyhow::Result<
             &program::shared(),
         );
         parts.push(part.with_notes(&SavedRun::measurement_notes(run)?));
+        progress.reach(parts.len() as f64 / arguments.runs.len() as f64, "");
     }
+    drop(progress);
     outputs.write(Flag::Output, screen, || page(parts));
     Ok(outputs.report(Exit::AsExpected, screen).code())
 }

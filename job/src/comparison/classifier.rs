@@ -76,6 +76,13 @@ pub(crate) struct Comparison {
     successes: usize,
 }
 
+impl Comparison {
+    /// Returns the caveat for a harmless difference, if the data has one.
+    fn caveat(&self) -> Option<Caveat> {
+        Some(Caveat::Benign(self.benign_rule?, self.differences.first()?.place.clone()))
+    }
+}
+
 impl<'c> Classifier<'c> {
     /// Prepares a trial that was preceded by `earlier` runs.
     pub(crate) fn new(
@@ -288,9 +295,7 @@ impl<'c> Classifier<'c> {
         let omits_success =
             comparison.order.programs.len() < self.earlier + self.successes(Participation::Optional);
         (agrees && comparison.omitted == Participation::Optional).then(|| {
-            TrialVerdict::Serializable(
-                comparison.benign_rule.map(Caveat::Benign).or(omits_success.then_some(Caveat::Skip)),
-            )
+            TrialVerdict::Serializable(comparison.caveat().or(omits_success.then_some(Caveat::Skip)))
         })
     }
 }

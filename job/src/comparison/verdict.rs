@@ -19,14 +19,14 @@ pub(crate) enum TrialVerdict {
 }
 
 /// A way in which a run that passes differs from its serial order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Caveat {
     /// The order leaves out an instance that reported success.
     Skip,
     /// Two instances did a piece of work that the serial order does once, with the same result.
     Repeat,
-    /// The data differs, but this rule shows that to be harmless.
-    Benign(Rule),
+    /// The data differs in this place, but this rule shows that to be harmless.
+    Benign(Rule, String),
     /// The comparison was inconclusive, and the user's checks hold.
     Checked,
     /// The data was right only after further runs.

@@ -201,10 +201,13 @@ impl Identity {
                         .chain(self.responses.keys().cloned())
                         .collect(),
                 };
-                problem = Some(format!(
-                    "the placeholder {{{{{name}}}}} has no value\navailable: {}",
-                    known[..known.len().min(SUGGESTIONS_MAX)].join(", ")
-                ));
+                let advice = match known.len().min(SUGGESTIONS_MAX) {
+                    0 => format!(
+                        "the result of {source} has no fields; if it is an ORM's object, return a dictionary"
+                    ),
+                    count => format!("available: {}", known[..count].join(", ")),
+                };
+                problem = Some(format!("the placeholder {{{{{name}}}}} has no value\n{advice}"));
             }
             value.map(|value| escape(&value))
         });

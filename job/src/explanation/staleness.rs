@@ -10,8 +10,6 @@
 
 use std::collections::BTreeSet;
 
-use fencepost_servers::wire::returned::Returned;
-
 use super::access::Verb;
 use super::cycle::{History, Operation};
 use crate::record::exchange::Exchange;
@@ -28,6 +26,17 @@ pub(crate) struct StaleAnswer {
     pub(crate) index: usize,
     /// The parts that differ. It is empty if no serial run shows them.
     pub(crate) values: Vec<StaleValue>,
+    /// The number of rows that it gets if it waits for the other instance, once that has been tried.
+    pub(crate) rows_after_wait: Option<usize>,
+}
+
+impl StaleAnswer {
+    /// Returns a text such as `1 row (2 rows if it waits)`, if no values show what the read has missed and that does.
+    pub(crate) fn missed_rows(&self, read: &Exchange) -> Option<String> {
+        let (count, later) = (read.returned.as_ref()?.count, self.rows_after_wait?);
+        (self.values.is_empty() && count != later)
+            .then(|| format!("{} ({} if it waits)", rows(count), rows(later)))
+    }
 }
 
 /// Returns the stale reads of an instance, in order. `serial` has its requests when it runs after the other.
@@ -44,7 +53,11 @@ pub(crate) fn stale_answers(
     let stale_answer = |read: &Operation<'_>| {
         let (index, sent) = (read.index, read.sent);
         let Some(expected) = serial.iter().find(|other| other.id == sent.id) else {
-            return overlapped.contains(&index).then(|| StaleAnswer { index, values: Vec::new() });
+            return overlapped.contains(&index).then(|| StaleAnswer {
+                index,
+                values: Vec::new(),
+                rows_after_wait: None,
+            });
         };
         let mut values = differing(read, expected);
         let is_certain = |value: &StaleValue| mask.text(&value.serial) != mask.text(&value.actual);
@@ -55,7 +68,7 @@ pub(crate) fn stale_answers(
         }
         // The answer to another question would mislead.
         values.truncate(if sent.masked_text == expected.masked_text { VALUES_MAX } else { 0 });
-        Some(StaleAnswer { index, values })
+        Some(StaleAnswer { index, values, rows_after_wait: None })
     };
     let is_read = |operation: &&Operation<'_>| {
         (operation.sent.instance, operation.access.verb) == (reader, Verb::Read)
@@ -81,7 +94,7 @@ fn differing(read: &Operation<'_>, expected: &Exchange) -> Vec<StaleValue> {
         return Vec::from_iter(value(key, &read.sent.response, &expected.response));
     };
     if own.count != other.count {
-        return Vec::from_iter(value("", &size_of(own), &size_of(other)));
+        return Vec::from_iter(value("", &rows(own.count), &rows(other.count)));
     }
     // PostgreSQL calls the column of an expression `?column?`.
     let name =
@@ -90,8 +103,8 @@ fn differing(read: &Operation<'_>, expected: &Exchange) -> Vec<StaleValue> {
     cells.filter_map(|(index, (actual, serial))| value(name(index), actual, serial)).collect()
 }
 
-fn size_of(returned: &Returned) -> String {
-    match returned.count {
+fn rows(count: usize) -> String {
+    match count {
         0 => "no row".to_owned(),
         1 => "1 row".to_owned(),
         count => format!("{count} rows"),

@@ -115,7 +115,7 @@ impl Tally {
             (self.unreached > 0).then(|| format!("Another {} could not be reached.", self.unreached)),
         ];
         let caveats =
-            self.caveats.iter().map(|(caveat, count)| format!("In {count} of them, {}.", remark(*caveat)));
+            self.caveats.iter().map(|(caveat, count)| format!("In {count} of them, {}.", remark(caveat)));
         let schedules = self.passes + u64::from(self.failure.is_some());
         let (status, explanation, finding) = match (self.failure, self.first_inconclusive) {
             (Some(finding), _) => (Status::Failed, String::new(), Some(finding)),
@@ -141,15 +141,16 @@ impl Tally {
 }
 
 /// Returns a clause that completes "In 3 of them, ...".
-fn remark(caveat: Caveat) -> &'static str {
-    match caveat {
+fn remark(caveat: &Caveat) -> String {
+    let clause = match caveat {
         Caveat::Skip => "an instance skipped its work and reported success",
         Caveat::Repeat => "the work was repeated with the same result",
         Caveat::Checked => "only your checks decided",
         Caveat::Repaired => "later runs finished the work",
         Caveat::Drained => "the data was right after one more run of the consumer",
-        Caveat::Benign(rule) => symptom(rule),
-    }
+        Caveat::Benign(rule, place) => return format!("{} ({place})", symptom(*rule)),
+    };
+    clause.to_owned()
 }
 
 #[test]

@@ -145,6 +145,10 @@ pub(crate) fn timeline_of(
             location: locations.get(&index).filter(|_| key.contains(&index) && !is_context).cloned(),
             ..request(exchange, profile)
         };
+        let event = Event {
+            result: answer.and_then(|answer| answer.missed_rows(exchange)).unwrap_or(event.result),
+            ..event
+        };
         let masked_text = Some(&exchange.masked_text);
         // A request that has waited for the other instance takes effect at its end. It appears twice: when it
         // begins to wait, and with its response if it gets one.

@@ -91,7 +91,7 @@ pub(crate) fn symptom(rule: Rule) -> &'static str {
         Rule::SkippedToken => "a fencing token skipped a number",
         Rule::CountedClaim => "a takeover was counted as another attempt",
         Rule::SharesAddUp => "the instances logged other shares of the same total",
-        Rule::LastStatus => "a status record described another run than the last",
+        Rule::LastStatus => "a status record that the job never reads was not that of the last run",
         Rule::LoggedRefusal => "an instance logged that it was refused the lock",
         Rule::OwnLog => "the instances stored other values in what may be a log, which they never read",
         Rule::CountedAttempt => "a number is higher, which may count attempts or time",

@@ -7,8 +7,8 @@
 //! 2. Add `FOR UPDATE` to the responsible read.
 //! 3. Add a unique or exclusion constraint.
 //! 4. Take an advisory lock for the transaction.
-//! 5. Raise the isolation level.
-//! 6. Take an advisory lock for the session.
+//! 5. Take an advisory lock for the session.
+//! 6. Raise the isolation level, which needs a retry around the transaction.
 //! 7. Send an idempotency key with a repeated call.
 //!
 //! For example, if both instances run `SELECT balance FROM accounts` and then overwrite the balance on the
@@ -99,6 +99,11 @@ pub(crate) fn candidates_for(
         if needs_lock && can_use_transaction && section.is_postgres() && !race.read.sent.reads_snapshot() {
             candidates.push(section.transaction_lock());
         }
+        // A lock on a connection of its own is the very thing that fails under `session`.
+        if needs_lock && instances_exit && (section.uses_one_connection() || condition != Condition::Session)
+        {
+            candidates.push(section.session_lock());
+        }
         // A higher isolation level works by rolling the loser back, which takes back no call or message.
         let can_roll_back = finding.differences.iter().all(|difference| {
             difference.is_stored() && difference.storage == race.read.sent.server.storage()
@@ -107,11 +112,6 @@ pub(crate) fn candidates_for(
         let fits_anomaly = !matches!(race.anomaly, Anomaly::Deadlock | Anomaly::DuplicateInsert);
         candidates
             .extend((can_use_transaction && fits_anomaly && can_roll_back).then(|| section.isolation()));
-        // A lock on a connection of its own is the very thing that fails under `session`.
-        if needs_lock && instances_exit && (section.uses_one_connection() || condition != Condition::Session)
-        {
-            candidates.push(section.session_lock());
-        }
     }
     candidates.extend(idempotency_key(finding));
     candidates

@@ -167,7 +167,7 @@ fn a_result_says_what_it_rests_on() {
         ("futile_unlock", "frees nothing, because another connection holds the lock"),
         ("wrong_owner", "leaves the lock (lock) in place"),
         ("traced_call_retried", "repeats an idempotency key with a different body"),
-        ("status_hash", "a status record described another run"),
+        ("status_hash", "not that of the last run (status)"),
         ("fleeting_key", "--ignore 'key quota'"),
     ] {
         let audit = format!("{:?}", judged(&known_job(name), true, None));

@@ -73,7 +73,7 @@ impl JobWording {
             Mistake::NoLock => (
                 "no-lock",
                 "No lock was seen between the job's read and its write.".to_owned(),
-                "Lock the data before you read it, or make the storage reject the second write.",
+                "Lock the data before you read it, or make the storage reject a write that rests on an old read.",
             ),
             Mistake::SharedLock(lock) => (
                 "shared-lock",

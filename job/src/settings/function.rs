@@ -32,7 +32,9 @@ pub(super) fn parse(text: &str) -> Option<Result<Trigger, String>> {
     };
     let (path, body) = (parts[1].to_owned(), arguments.to_owned());
     Some(match problem {
-        Some(problem) => Err(format!("{problem}\nfor example: {path} [7, \"EUR\"]")),
+        Some(problem) => {
+            Err(format!("{problem}\nuse double quotes, as in {path} [7, \"EUR\"] or {path} {{\"id\": 7}}"))
+        }
         None => {
             Ok(Trigger { method: String::new(), path, headers: Vec::new(), body, language: Some(language) })
         }

@@ -55,10 +55,13 @@ impl Design {
         }
     }
 
-    /// States the part of the team's load that the scripted tests leave out, if any.
+    /// States the part of the team's load that the review leaves out, if any.
     pub fn untested_load(&self) -> Option<String> {
-        let clients = (self.clients() > FAULT_CLIENTS).then(|| {
-            format!("A fault with more than {FAULT_CLIENTS} clients, or {SEARCH_CLIENTS} in the search.")
+        let clients = (self.clients() > SEARCH_CLIENTS).then(|| match self.clients() > FAULT_CLIENTS {
+            true => {
+                format!("A fault with more than {FAULT_CLIENTS} clients, or {SEARCH_CLIENTS} in the search.")
+            }
+            false => format!("More than {SEARCH_CLIENTS} clients in the search."),
         });
         let jobs = (self.sets("jobs") && self.calm_jobs() < self.jobs())
             .then(|| format!("More than {} jobs per client.", self.calm_jobs()));

@@ -89,7 +89,7 @@ fn real_job_does_no_harm_to_the_files_that_it_changes_for_any_user() {
     for mut command in disk.audits(&job, "--parallel 2") {
         command.args(["--setup", "touch prepared"]);
         let report = disk.run(command, 0);
-        assert_says(&report, &["No race was found in the job. In ", "No deadlock, crash or other new error"]);
+        assert_says(&report, &["No race was found in the job. In ", "that passed: order and errors"]);
     }
 }
 
@@ -178,7 +178,10 @@ fn real_jobs_are_not_disturbed_by_the_files_or_the_paths_of_another_lane() {
         );
         let [mut command, _] = disk.audits(&job, "--parallel 3");
         command.args(["--setup", setup]);
-        assert_says(&disk.run(command, 0), &["No race was found in the job. In ", "passed errors"]);
+        assert_says(
+            &disk.run(command, 0),
+            &["No race was found in the job. In ", "that passed: order and errors"],
+        );
         assert!(!Path::new(&shared).exists());
     }
 }

@@ -127,11 +127,12 @@ fn real_jobs_that_lose_work_get_only_a_line_that_an_experiment_has_shown() {
     let source = include_str!("../../jobs/reports/lost_work.py");
     for (name, flags, expected) in [
         ("last_part", "", "left out work"),
-        ("bookmark", "", "but changes comments without it"),
+        ("bookmark", "", "1 row (2 rows if it waits)"),
         ("save_views", "--rival lost_work:view --setup lost_work:view", "RENAME the key"),
         ("copy_once", "", "COPY comments"),
         ("early_snapshot", "", "takes its snapshot before it gets the lock"),
-        ("blind_pair", "", "No line is blamed"),
+        ("stale_total", "", "The key total is 1, but 2"),
+        ("blind_pair", "--only marks", "No line is blamed"),
     ] {
         let mut command = sandbox.command(&format!("audit --schema lost_work.sql --no-fixes {flags}"));
         command.args(["--call", &format!("lost_work:{name} [{{{{instance}}}}]")]).arg("--json");

@@ -56,6 +56,14 @@ def early_snapshot(author: int) -> None:
             db.execute("INSERT INTO comments (author) VALUES (%s)", [author])
 
 
+def stale_total(author: int) -> None:
+    """Both instances read what they would in a serial run, and the older total is written last."""
+    with psycopg.connect(URL, autocommit=True) as db:
+        db.execute("INSERT INTO comments (author) VALUES (%s)", [author])
+        [(total,)] = db.execute("SELECT count(*) FROM comments")  # stale_total
+    cache.set("total", total)
+
+
 def blind_pair(value: int) -> None:
     """Reads what the other changes, but only the order of its writes does the damage."""
     with psycopg.connect(URL, autocommit=True) as db:

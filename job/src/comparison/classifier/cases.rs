@@ -174,7 +174,7 @@ impl Classifier<'_> {
             return TrialVerdict::Inconclusive(Ambiguity::SkippedWork, reversed.differences.clone());
         }
         let repeat = (equal.work_split == WorkSplit::Repeated).then_some(Caveat::Repeat);
-        TrialVerdict::Serializable(equal.benign_rule.map(Caveat::Benign).or(repeat))
+        TrialVerdict::Serializable(equal.caveat().or(repeat))
     }
 
     /// Returns the verdict on the links of a trial whose masked data equals that of an order, or `None` if

@@ -41,6 +41,11 @@ async function call(request, response) {
   process.stdout.write("\f\n", () => response.end(body));
 }
 
-find(String(process.argv.pop())).then(() =>
-  require("node:http").createServer(call).listen(Number(process.env.PORT), "127.0.0.1"),
+find(String(process.argv.pop())).then(
+  () => require("node:http").createServer(call).listen(Number(process.env.PORT), "127.0.0.1"),
+  (error) => {
+    // The audit quotes the end of the output, where Node.js would have only a stack.
+    console.error(error, `\n${String(error).split("\n")[0]}`);
+    process.exit(1);
+  },
 );

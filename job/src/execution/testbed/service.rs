@@ -83,6 +83,10 @@ impl Testbed<'_> {
             service.is_listening()
         })?;
         match service.process.reap() {
+            Some(_) if self.job.is_function() => Err(service
+                .process
+                .fail("has exited without importing the function. With --call, --job must name no script")
+                .into()),
             Some(_) => Err(service.process.fail(&format!("has exited, but should {goal}")).into()),
             None if is_in_time => Ok(service),
             None => {

@@ -95,10 +95,14 @@ impl Occupancy {
             _ => false,
         };
         if is_disturbed {
-            self.disturbances.update(|count| count + 1);
-            self.last_disturbance_ns.set(now_ns);
-            self.changed.notify_all();
+            self.disturb(now_ns);
         }
+    }
+
+    fn disturb(&self, now_ns: u64) {
+        self.disturbances.update(|count| count + 1);
+        self.last_disturbance_ns.set(now_ns);
+        self.changed.notify_all();
     }
 }
 
@@ -115,6 +119,12 @@ impl Lull {
     pub(crate) fn keep_polls(&self) {
         self.state.occupancy.keeps_polls.set(true);
         self.state.occupancy.refusals_left.set(None);
+    }
+
+    /// Wakes the waiters for a change that the history does not record, after which a poll may have another outcome.
+    pub(crate) fn wake_waiters(&self) {
+        self.end();
+        self.state.occupancy.disturb(self.probe.now_ns());
     }
 
     /// Notes the state of the run as an operation sends a poll.

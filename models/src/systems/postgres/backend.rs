@@ -28,6 +28,7 @@ use super::settings::Settings;
 use super::sql::{Statement, WaitPolicy};
 use super::{Command, PING, Reply, Rows, Value};
 use crate::base::rpc::Traced;
+use crate::recording::lull::Lull;
 use crate::resources::ledger;
 use transaction::Transaction;
 
@@ -115,6 +116,10 @@ impl Backend {
             for what in self.database.locks.held_by(self.id) {
                 self.database.observer.disconnected(what, &last);
             }
+        }
+        // An abandoned transaction may have blocked the other clients for hours.
+        if why == EndCause::Expired && self.transaction.borrow().is_some() {
+            Lull::of(&self.node).wake_waiters();
         }
         self.abort(why);
         self.release_locks(|_| true, why);

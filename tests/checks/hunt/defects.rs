@@ -232,6 +232,16 @@ fn slow_a_lease_that_a_jump_of_the_servers_clock_ends_before_its_commit_is_no_de
 }
 
 #[test]
+#[ignore = "slow: cargo test-slow runs it"]
+fn slow_a_grant_that_arrives_after_its_lease_has_a_cause_of_its_own() {
+    let document = json("--library spring-jdbc@mysql --seeds 400", 1);
+    assert!(
+        causes(&document, "defect").contains(&"client: accepted a grant that had already expired"),
+        "{document}"
+    );
+}
+
+#[test]
 fn a_jump_of_the_servers_clock_does_not_excuse_a_flawed_statement() {
     for (lock, cause) in [
         ("postgres-lease-now", "it wrongly concluded that it holds the lock"),

@@ -116,7 +116,7 @@ fn real_jobs_keep_the_secrets_of_a_table_of_settings() {
     fs::write(sandbox.path("job.sql"), job).unwrap();
     let ran =
         sandbox.run(audit(&sandbox, "psql -Xf job.sql", "--schema a.sql --allow stale-read --verbose"), 0);
-    assert_says(&ran.stdout, &["*** (SELECT 1)", "'smtp_password', '***'"]);
+    assert_says(&ran.stdout, &["***#1 (SELECT 1)", "'smtp_password', '***#2'"]);
 }
 
 #[test]

@@ -3,25 +3,29 @@
 //! The interpreter runs a small *host* for its language, which imports the function and listens at `PORT`:
 //!
 //! ```text
-//! request    POST /    ["billing.tasks:charge", [7]]
-//! response   200       the result as JSON
-//!            500       ValueError: already paid
+//! request    POST /KEY   ["billing.tasks:charge", [7]]
+//! response   200         the result as JSON
+//!            500         ValueError: already paid
 //! ```
+//!
+//! The key is a secret, because any local user or web page could otherwise run code through that port.
 //!
 //! The host prints [`END_OF_CALL`] before it responds, which shows that all output of the call has been read. The
 //! header `Idle: true` says that the call has left nothing running.
 
+use std::process::Command;
 use std::time::Duration;
 
 use fencepost_input::shell::quoted;
-use fencepost_servers::process::{Tail, poll};
+use fencepost_servers::process::{Result, Tail, poll};
+use fencepost_servers::server::secret;
 use fencepost_servers::wire::http::Parsed;
 
 use crate::record::Ending;
 use crate::settings::{Language, Trigger};
 
 /// The variables that hold the source of each host. As no file has it, no report takes it for the job's code.
-pub(super) const HOSTS: [(&str, &str); 2] =
+const HOSTS: [(&str, &str); 2] =
     [("FENCEPOST_PYTHON", include_str!("call/host.py")), ("FENCEPOST_NODE", include_str!("call/host.cjs"))];
 
 /// A line that counts as empty wherever output is shown.
@@ -41,11 +45,18 @@ pub(super) fn command(line: &str, trigger: Option<&Trigger>) -> String {
     format!("{interpreter} {option} \"${variable}\" {}", quoted(target))
 }
 
+/// Gives a command the variables that a host needs.
+pub(super) fn set_variables(command: &mut Command) -> Result<()> {
+    command.envs(HOSTS).env("FENCEPOST_CALL_KEY", secret()?);
+    Ok(())
+}
+
 /// Returns the HTTP request for a call.
-pub(super) fn request(Trigger { path, body, .. }: &Trigger) -> Trigger {
+pub(super) fn request(Trigger { path, body, .. }: &Trigger) -> Result<Trigger> {
     let arguments = if body.is_empty() { "[]".to_owned() } else { body.replace(['\r', '\n'], " ") };
     let body = format!("[{}, {arguments}]\n", serde_json::Value::from(path.as_str()));
-    Trigger { method: "POST".to_owned(), path: "/".to_owned(), headers: Vec::new(), body, language: None }
+    let path = format!("/{}", secret()?);
+    Ok(Trigger { method: "POST".to_owned(), path, headers: Vec::new(), body, language: None })
 }
 
 pub(super) fn ending_of(Parsed { start, text, .. }: &Parsed) -> Ending {

@@ -34,7 +34,7 @@ pub(crate) fn header_name(line: &str) -> String {
 /// Returns the response, or `None` if the service closes the connection.
 pub(crate) fn send_request(port: u16, request: &Trigger) -> Option<Parsed> {
     if request.is_call() {
-        return send_request(port, &call::request(request));
+        return send_request(port, &call::request(request).ok()?);
     }
     let Trigger { method, path, headers, body, .. } = request;
     let content_type =

@@ -288,7 +288,9 @@ impl<'a> Testbed<'a> {
             self.refuses_tls_in_url,
             &self.guard.outranking,
         )?;
-        command.envs(call::HOSTS.into_iter().filter(|_| self.job.is_function()));
+        if self.job.is_function() {
+            call::set_variables(&mut command)?;
+        }
         self.hooks.iter().for_each(|hooks| hooks.prepare(&mut command));
         Ok(Host::spawn(name, command, self.guard)?)
     }

@@ -1,14 +1,19 @@
 //! `fencepost audit --call`, which audits a function in a process that stays alive.
 
+use std::fs;
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::process::{Command, Stdio};
+
 use super::verdicts::ROOT;
-use crate::support::sandbox::{Sandbox, assert_says};
+use crate::support::sandbox::{Sandbox, assert_says, eventually};
 
 /// Audits a function of `tests/jobs/functions`, and returns all output.
 #[track_caller]
 fn call(sandbox: &Sandbox, function: &str, flags: &str, code: i32) -> String {
     let mut command = sandbox.command(&format!("audit --no-fixes {flags}"));
     let imports = sandbox.path("imports");
-    std::fs::write(&imports, "").unwrap();
+    fs::write(&imports, "").unwrap();
     command.args(["--call", function, "--allow-write"]).arg(&imports).env("IMPORTS", &imports);
     command.current_dir(format!("{ROOT}/tests/jobs/functions"));
     let ran = sandbox.run(command, code);
@@ -46,12 +51,48 @@ fn real_jobs_as_functions_get_the_verdicts_of_their_commands() {
 }
 
 #[test]
+#[ignore = "needs Python and Node.js: .ci/full runs it"]
+fn real_jobs_as_functions_are_called_for_no_other_client() {
+    let sandbox = Sandbox::new("call-key");
+    for (host, interpreter, option, function) in
+        [("py", "python3", "-c", "counter:add"), ("cjs", "node", "-e", "counter.cjs:nested.add")]
+    {
+        let source = fs::read_to_string(format!("{ROOT}/job/src/execution/call/host.{host}")).unwrap();
+        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let mut command = Command::new(interpreter);
+        command.args([option, &source, function]).current_dir(format!("{ROOT}/tests/jobs/functions"));
+        command.env("PORT", port.to_string()).env("IMPORTS", sandbox.path("imports"));
+        // No call reaches Redis, so its address only has to be one of ours.
+        let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+        command.env("REDIS_URL", format!("redis://{}", silent.local_addr().unwrap()));
+        let mut child = command
+            .env("FENCEPOST_CALL_KEY", "right")
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()
+            .unwrap();
+        let response = |key: &str| {
+            let (mut stream, mut text) = (TcpStream::connect(("127.0.0.1", port)).ok()?, String::new());
+            let body = format!("[\"{function}Missing\", []]\n");
+            let head = format!("POST /{key} HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length");
+            stream.write_all(format!("{head}: {}\r\n\r\n{body}", body.len()).as_bytes()).ok()?;
+            _ = stream.read_to_string(&mut text);
+            Some(text)
+        };
+        eventually(30, || response("right").is_some());
+        let responses = ["wrong", "right"].map(|key| response(key).unwrap_or_default());
+        child.kill().and_then(|()| child.wait()).unwrap();
+        assert_eq!(responses.map(|text| text.contains("Missing")), [false, true], "{interpreter}");
+    }
+}
+
+#[test]
 #[ignore = "needs Redis, PostgreSQL, Celery, Django and Node.js: .ci/full runs it"]
 fn real_jobs_of_task_queues_fail_only_without_their_locks() {
     let sandbox = Sandbox::new("call-examples");
     for (prefix, line) in [
         ("celery/", "billing.py:15 in settle"),
-        ("django/command-", "restock.py:18 in handle"),
+        ("django/command-", "restock.py:17 in handle"),
         ("bullmq/", "processor.cjs:13 in sell"),
     ] {
         for (file, code, expected) in [("broken", 1, line), ("correct", 0, "No race was found")] {

@@ -1,6 +1,8 @@
 // Calls a Node.js function for each request of the audit, as `call.rs` describes. It runs as `node -e`.
 "use strict";
 
+const key = process.env.FENCEPOST_CALL_KEY;
+
 /** @param {string} target */
 async function find(target) {
   const [file, name] = target.split(":");
@@ -27,6 +29,7 @@ function jsonOf(value) {
 
 /** @type {import("node:http").RequestListener} */
 async function call(request, response) {
+  if (request.url !== `/${key}`) return void request.destroy();
   const [target, values] = /** @type {[string, unknown]} */ (await require("node:stream/consumers").json(request));
   let body;
   try {

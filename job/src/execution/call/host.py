@@ -5,24 +5,28 @@ from __future__ import annotations
 import functools
 import importlib
 import json
+import operator
 import os
 import socket
 import sys
 import threading
 import traceback
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from typing import Any
 
+KEY = os.environ["FENCEPOST_CALL_KEY"]
 # The event loop of async functions. It keeps running, because a pool belongs to the loop that opened it.
 loop: Any = None
 
 
-def find(target: str) -> Any:
+@functools.cache
+def find(target: str) -> Callable[..., object]:
     module, _, name = target.rpartition(":")
     if module.endswith(".py"):
         directory, module = os.path.split(module[:-3])
         sys.path.insert(0, directory)
-    return functools.reduce(getattr, name.split("."), importlib.import_module(module))
+    found: Callable[..., object] = operator.attrgetter(name)(importlib.import_module(module))
+    return found
 
 
 def wait_for(result: Awaitable[object]) -> object:
@@ -50,7 +54,7 @@ def plain(value: object, depth: int = 4) -> object:
     return {str(name): plain(item, depth - 1) for name, item in fields.items() if depth and str(name)[:1] != "_"}
 
 
-def call(target: str, arguments: Any) -> tuple[int, str]:
+def call(target: str, arguments: list[object] | dict[str, object]) -> tuple[int, str]:
     try:
         result = find(target)(**arguments) if isinstance(arguments, dict) else find(target)(*arguments)
         return 200, json.dumps(plain(wait_for(result) if isinstance(result, Awaitable) else result))
@@ -79,8 +83,10 @@ def serve() -> None:
         while True:
             with server.accept()[0] as connection, connection.makefile("rb") as request:
                 # The audit also connects only to see that the process is ready.
-                if b"\r\n" not in iter(request.readline, b""):
+                if request.readline() != f"POST /{KEY} HTTP/1.1\r\n".encode():
                     continue
+                while request.readline().strip():
+                    pass
                 status, body = call(*json.loads(request.readline()))
                 print("\f", flush=True)
                 content = body.encode(errors="replace")

@@ -1,6 +1,5 @@
 # mypy: disable-error-code="import-untyped, import-not-found, misc"
 from argparse import ArgumentParser
-from typing import Any
 
 from django.core.management.base import BaseCommand
 from django.db import transaction
@@ -13,7 +12,7 @@ class Command(BaseCommand):
     def add_arguments(self, parser: ArgumentParser) -> None:
         parser.add_argument("--lock", action="store_true")
 
-    def handle(self, *_: str, **options: Any) -> None:
+    def handle(self, *_: str, **options: object) -> None:
         with transaction.atomic():
             for coupon in Coupon.objects.select_for_update() if options["lock"] else Coupon.objects.all():
                 coupon.remaining += 5

@@ -51,7 +51,7 @@ impl Attempt<'_> {
         if output_of_failure(&result).is_some() && self.testbed.may_have_stateful_service() {
             self.testbed.pace.restarts_services = true;
             (result, handshakes) = self.search_with_handshakes(untested);
-            if let Ok((audit, _)) = &mut result {
+            if let Ok((audit @ JobAudit { obstacle: None, .. }, _)) = &mut result {
                 let note = "The job's process behaved differently after the data was reset, so it was restarted for each run.";
                 audit.notes.push(note.to_owned());
             }

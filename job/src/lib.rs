@@ -187,8 +187,11 @@ impl<'a> JobAuditor<'a> {
         testbed.deadline = deadline;
         let mut attempt = Attempt { testbed, variants };
         let (mut audit, search_results) = attempt.judge(&audit)?;
-        if audit.failure().is_some() {
+        if let Some(failure) = audit.failure() {
             guard.doubt_failure();
+            if !guard.is_halted() {
+                (operator.fail)(failure.condition.circumstance());
+            }
         }
         // Each further run could repeat an effect at an address that the user has not agreed to.
         let is_contained = guard.contacts().iter().all(|contact| contact.access != Access::Unchecked);

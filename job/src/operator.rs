@@ -17,6 +17,8 @@ pub struct Operator<'a> {
     pub progress: &'a dyn Fn(u64, u64),
     /// Receives the likely reason for a long wait. It quotes nothing from the job, and so needs no redaction.
     pub warn: &'a dyn Fn(&str),
+    /// Receives a clause such as "when a response is lost" as soon as the job is known to fail.
+    pub fail: &'a dyn Fn(&str),
     /// Receives the redacted verdict, with the secrets so far, before the first fix is tried and after each. It
     /// is not called if no fix is tried.
     pub announce: &'a dyn Fn(&JobAudit, &Secrets),

@@ -209,6 +209,7 @@ fn run_lane(blueprint: &Blueprint<'_>, shared: &Shared) -> LaneReport {
         stage: &|_| {},
         progress: &|_, _| {},
         warn: &|_| {},
+        fail: &|_| {},
         announce: &|_, _| {},
     };
     let mut secrets = Secrets::inherited().clone();

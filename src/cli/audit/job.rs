@@ -240,6 +240,9 @@ pub(super) fn run(arguments: &super::Arguments, screen: &mut Screen) -> anyhow::
         stage: &|name| progress.begin(name),
         progress: &|finished, planned| progress.show(finished, planned),
         warn: &|reason| progress.suspend(|| screen.warn(reason)),
+        fail: &|when| {
+            progress.suspend(|| screen.note(&format!("audit: the job fails {when}; finding the cause")))
+        },
         announce: &|audit, secrets| {
             let (words, variables) = &redacted_flags(secrets);
             progress.suspend(|| {

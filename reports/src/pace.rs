@@ -43,12 +43,22 @@ pub struct Pace {
     is_slow: bool,
     /// The number of progress lines that were due at the last one.
     beats: u64,
+    /// Whether the last line came before any progress, and so had no estimate.
+    owes_estimate: bool,
 }
 
 impl Pace {
     /// Creates a schedule. `has_bar` suppresses the periodic progress lines.
     pub fn new(work: Work, has_bar: bool) -> Pace {
-        Pace { work, has_bar, is_in_percent: false, is_estimated: false, is_slow: false, beats: 0 }
+        Pace {
+            work,
+            has_bar,
+            is_in_percent: false,
+            is_estimated: false,
+            is_slow: false,
+            beats: 0,
+            owes_estimate: false,
+        }
     }
 
     /// Omits the early estimate, which is far too high if many slow runs start together.
@@ -76,8 +86,8 @@ impl Pace {
             return Some(no_run_yet(&self.work, elapsed));
         }
         let beats = u64::from(elapsed >= FIRST_LINE) + elapsed.as_secs() / HEARTBEAT.as_secs();
-        if !self.has_bar && beats > self.beats {
-            self.beats = beats;
+        if !self.has_bar && (beats > self.beats || self.owes_estimate && done > 0) {
+            (self.beats, self.owes_estimate) = (beats, self.is_in_percent && done == 0);
             return Some(match self.is_in_percent {
                 true => format!("{}: {}", self.work.name, percent_done(done, elapsed)),
                 false => heartbeat(&self.work, done, elapsed),
@@ -258,7 +268,9 @@ mod tests {
     fn work_without_a_number_of_runs_is_counted_in_percent() {
         let mut pace = Pace::new(work(100), false).in_percent();
         assert_eq!(pace.say(s(2), 0).unwrap(), "gc-pause: 0 %");
-        assert_eq!(pace.say(s(29), 0), None);
+        assert_eq!(pace.say(s(4), 0), None);
+        assert_eq!(pace.say(s(5), 25).unwrap(), "gc-pause: 25 %, about 15 s left");
+        assert_eq!(pace.say(s(29), 50), None);
         assert_eq!(pace.say(s(60), 75).unwrap(), "gc-pause: 75 %, about 20 s left");
     }
 

@@ -37,12 +37,14 @@ fn real_jobs_as_functions_get_the_verdicts_of_their_commands() {
         ("counter.py:add", "--rival counter.cjs:nested.add", 1, "loses an update"),
         ("counter:add_later", "", 1, "loses an update"),
         ("counter.cjs:addLater", "", 1, "loses an update"),
+        ("counter.cjs:addAfterUnref", "", 1, "loses an update"),
         ("counter:add_once_per_process", "", 1, "restarted for each run"),
         ("counter:reveal", "--setup counter:store_code", 5, "the output that only one gives"),
         ("counter:increment_and_exit", "", 0, "No race was found"),
         ("counter.cjs:incrementAndExit", "", 0, "No race was found"),
         ("counter:add [1, 2]", "", 5, "fails even when it runs alone: TypeError"),
         ("counter:ad", "", 2, "has no attribute 'ad'"),
+        ("counter:add", "--prepare counter:add --prepare other/counter.py:add", 2, "is taken by"),
         ("counter.cjs:add", "", 2, "exports no function add"),
         ("counter:add", "--setup counter:add_async", 2, "--setup: counter:add_async got TypeError"),
     ] {
@@ -62,6 +64,7 @@ fn real_jobs_as_functions_are_called_for_no_other_client() {
         let mut command = Command::new(interpreter);
         command.args([option, &source, function]).current_dir(format!("{ROOT}/tests/jobs/functions"));
         command.env("PORT", port.to_string()).env("IMPORTS", sandbox.path("imports"));
+        command.env("PYTHONDONTWRITEBYTECODE", "1");
         // No call reaches Redis, so its address only has to be one of ours.
         let silent = TcpListener::bind("127.0.0.1:0").unwrap();
         command.env("REDIS_URL", format!("redis://{}", silent.local_addr().unwrap()));

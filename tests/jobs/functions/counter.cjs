@@ -12,5 +12,6 @@ async function add() {
 module.exports = {
   nested: { add },
   addLater: () => void setTimeout(add, 800),
+  addAfterUnref: () => redis.incr("calls").then(() => void setTimeout(add, 1500).unref()),
   incrementAndExit: () => redis.incr("total").then(() => process.exit(0)),
 };

@@ -7,6 +7,7 @@ import importlib
 import json
 import operator
 import os
+import signal
 import socket
 import sys
 import threading
@@ -21,12 +22,19 @@ loop: Any = None
 
 @functools.cache
 def find(target: str) -> Callable[..., object]:
-    module, _, name = target.rpartition(":")
-    if module.endswith(".py"):
-        directory, module = os.path.split(module[:-3])
-        sys.path.insert(0, directory)
-    found: Callable[..., object] = operator.attrgetter(name)(importlib.import_module(module))
+    source, _, name = target.rpartition(":")
+    module = import_file(source) if source.endswith(".py") else importlib.import_module(source)
+    found: Callable[..., object] = operator.attrgetter(name)(module)
     return found
+
+
+def import_file(path: str) -> object:
+    directory, name = os.path.split(os.path.abspath(path[:-3]))
+    sys.path.insert(0, directory)
+    module = importlib.import_module(name)
+    if os.path.realpath(getattr(module, "__file__", None) or "") != os.path.realpath(path):
+        raise ImportError(f"the name of {path} is taken by {module}. Write it with its package, as in jobs.{name}")
+    return module
 
 
 def wait_for(result: Awaitable[object]) -> object:
@@ -66,11 +74,12 @@ def call(target: str, arguments: list[object] | dict[str, object]) -> tuple[int,
 
 
 def is_idle() -> bool:
-    """Returns whether no thread, greenlet or child process is left that could go on working."""
+    """Returns whether no thread, greenlet, alarm or child process is left that could go on working."""
     try:
         os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
     except ChildProcessError:
-        return threading.active_count() == 1 and not {"gevent", "eventlet"} & sys.modules.keys()
+        has_alarm = signal.getitimer(signal.ITIMER_REAL)[0] > 0
+        return threading.active_count() == 1 and not has_alarm and not {"gevent", "eventlet"} & sys.modules.keys()
     return False
 
 

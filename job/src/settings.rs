@@ -5,6 +5,7 @@
 
 pub mod address;
 mod allowance;
+mod condition;
 pub mod file;
 mod function;
 mod request;
@@ -13,12 +14,12 @@ mod schedule;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use fencepost_input::nearest::{after_colon, did_you_mean};
 use fencepost_input::quantity::{self, Kind, nanos, written_duration};
 use fencepost_reports::storage::Storage;
 
 use address::AddressPattern;
 pub use allowance::Allowance;
+pub use condition::Condition;
 pub(crate) use function::Language;
 pub use request::{CannedResponse, Preparation, Trigger, fill_placeholders, is_query};
 pub use schedule::{Schedule, Switches};
@@ -453,75 +454,4 @@ fn duration(text: &str) -> Result<Duration, String> {
     let span = quantity::parse(Kind::Duration, &format!("{text}{}", if is_bare { "s" } else { "" })).ok();
     let ns = span.filter(|span| span.is_single() && span.low > 0).map(|span| span.low.unsigned_abs());
     ns.map(Duration::from_nanos).ok_or_else(|| "this is not a positive duration\nfor example: 30s".to_owned())
-}
-
-/// A circumstance under which two instances run, from the weakest to the strongest.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Condition {
-    /// Their requests interleave, without any fault.
-    Order,
-    /// One holds the lock until the other stops waiting for it.
-    Wait,
-    /// One is paused until its lease expires.
-    Expiry,
-    /// The database session that holds one's lock ends.
-    Session,
-    /// One is killed, and the other runs afterwards.
-    Kill,
-    /// One loses the response to a request that took effect, and the other runs afterwards.
-    LostResponse,
-    /// One fails with an error that no serial run has. The schedules are those of [`Condition::Order`].
-    Errors,
-}
-
-impl Condition {
-    /// Every condition, in order.
-    pub const ALL: [Condition; 7] =
-        [Self::Order, Self::Wait, Self::Expiry, Self::Session, Self::Kill, Self::LostResponse, Self::Errors];
-
-    /// Returns its name on the command line.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Order => "order",
-            Self::Wait => "wait",
-            Self::Expiry => "expiry",
-            Self::Session => "session",
-            Self::Kill => "kill",
-            Self::LostResponse => "lost-response",
-            Self::Errors => "errors",
-        }
-    }
-
-    /// Returns a clause that says when it arises.
-    pub(crate) fn circumstance(self) -> &'static str {
-        match self {
-            Self::Order | Self::Errors => "when two instances run at once, with no fault",
-            Self::Wait => "when an instance stops waiting for the lock",
-            Self::Expiry => "when an instance is paused until its lease expires",
-            Self::Session => "when the session that holds its lock ends",
-            Self::Kill => "when an instance is killed",
-            Self::LostResponse => "when a response is lost",
-        }
-    }
-
-    /// Returns `true` if the audit injects a fault, and does not only delay requests.
-    pub(crate) fn has_fault(self) -> bool {
-        !matches!(self, Self::Order | Self::Wait | Self::Errors)
-    }
-
-    /// Returns `true` if a failure is by default only a caution, because many jobs accept repeated, dropped or refused work.
-    pub(crate) fn is_caution(self) -> bool {
-        matches!(self, Self::Kill | Self::LostResponse | Self::Errors)
-    }
-
-    /// Looks up a condition among the cautions if `is_caution`, and among the others if not. The error also lists
-    /// `other_values`, which the setting accepts besides conditions.
-    fn among(name: &str, is_caution: bool, other_values: &[&'static str]) -> Result<Condition, String> {
-        let all = || Condition::ALL.into_iter().filter(|condition| condition.is_caution() == is_caution);
-        all().find(|condition| condition.name() == name.trim()).ok_or_else(|| {
-            let names = Vec::from_iter(all().map(Condition::name).chain(other_values.iter().copied()));
-            let nearest = after_colon(&did_you_mean(name, names.iter().copied()));
-            format!("that is not one of its values{nearest}\navailable: {}", names.join(", "))
-        })
-    }
 }

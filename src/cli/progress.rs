@@ -42,8 +42,7 @@ impl Progress {
 
     /// Starts work whose runs are not known in advance. [`reach`](Self::reach) says how far it is.
     pub(super) fn in_percent(name: &str, quiet: bool) -> Progress {
-        let work = Work { name: name.to_owned(), runs: 100, smaller: Vec::new() };
-        let progress = Progress::paced(work, quiet, Pace::in_percent);
+        let progress = Progress::paced(hundredths(name), quiet, Pace::in_percent);
         let done = |state: &ProgressState, text: &mut dyn std::fmt::Write| {
             let _ = text.write_str(&pace::percent_done(state.pos(), state.elapsed()));
         };
@@ -55,9 +54,8 @@ impl Progress {
 
     /// Like [`Progress::in_percent`], for work that is usually too brief for a bar. It prints only the periodic lines.
     pub(super) fn without_bar(name: &str, quiet: bool) -> Progress {
-        let (work, bar) =
-            (Work { name: name.to_owned(), runs: 100, smaller: Vec::new() }, ProgressBar::hidden());
-        let reporter = if quiet { None } else { reporter(Pace::new(work, false).in_percent(), &bar) };
+        let (pace, bar) = (Pace::new(hundredths(name), false).in_percent(), ProgressBar::hidden());
+        let reporter = if quiet { None } else { reporter(pace, &bar) };
         Progress { bar, reporter }
     }
 
@@ -99,6 +97,10 @@ impl Drop for Progress {
         }
         self.bar.finish_and_clear();
     }
+}
+
+fn hundredths(name: &str) -> Work {
+    Work { name: name.to_owned(), runs: 100, smaller: Vec::new() }
 }
 
 fn bar(work: &Work) -> ProgressBar {

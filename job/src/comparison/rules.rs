@@ -11,6 +11,7 @@
 //!
 //! Names such as `claim_counted` are jobs in `tests/jobs/VERDICTS.tsv`.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use fencepost_servers::wire::{Access, sql};
@@ -386,7 +387,8 @@ impl Mismatch<'_> {
             .keys()
             .find(|order| order.programs.len() == 2 && **order == Order::of(&order.programs))?;
         let first_changes = self.data_of(&self.serial_runs[&two_runs.prefix(1)].state);
-        let second_changes = self.data_of(&self.serial_runs[two_runs].state).minus(&first_changes);
+        let second_data = self.data_of(&self.serial_runs[two_runs].state);
+        let second_changes = second_data.minus(&first_changes);
         // A log is never read. And if the job writes nothing else, this place is its product.
         if self.is_read(place) || first_changes.places().iter().all(|other| *other == place) {
             return None;
@@ -435,8 +437,8 @@ impl Mismatch<'_> {
                 Vec::from_iter(words_of(&sent.text)).windows(words.len().max(1)).any(|own| own == words)
             })
         };
+        let idle_changes = LazyCell::new(|| differences(&second_data, &first_changes));
         let is_replaced = |difference: &Difference| {
-            let idle_changes = differences(&self.data_of(&self.serial_runs[two_runs].state), &first_changes);
             let is_same = |idle: &Difference| (&idle.name, &idle.row) == (&difference.name, &difference.row);
             !difference.is_count
                 && idle_changes.iter().any(|idle| is_same(idle) && !idle.is_count && is_sent(&idle.actual))

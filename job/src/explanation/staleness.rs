@@ -52,12 +52,9 @@ pub(crate) fn stale_answers(
     let overlapped: BTreeSet<usize> = history.stale_reads().iter().map(|stale| stale.read.index).collect();
     let stale_answer = |read: &Operation<'_>| {
         let (index, sent) = (read.index, read.sent);
+        let answer = |values| StaleAnswer { index, values, rows_after_wait: None };
         let Some(expected) = serial.iter().find(|other| other.id == sent.id) else {
-            return overlapped.contains(&index).then(|| StaleAnswer {
-                index,
-                values: Vec::new(),
-                rows_after_wait: None,
-            });
+            return overlapped.contains(&index).then(|| answer(Vec::new()));
         };
         let mut values = differing(read, expected);
         let is_certain = |value: &StaleValue| mask.text(&value.serial) != mask.text(&value.actual);
@@ -68,7 +65,7 @@ pub(crate) fn stale_answers(
         }
         // The answer to another question would mislead.
         values.truncate(if sent.masked_text == expected.masked_text { VALUES_MAX } else { 0 });
-        Some(StaleAnswer { index, values, rows_after_wait: None })
+        Some(answer(values))
     };
     let is_read = |operation: &&Operation<'_>| {
         (operation.sent.instance, operation.access.verb) == (reader, Verb::Read)

@@ -83,7 +83,8 @@ pub(super) fn constraint_for(
     let filter =
         if filters.is_empty() { String::new() } else { format!(" WHERE ({})", filters.join(" AND ")) };
     let is_postgres = check.sent.server == Server::Postgres;
-    // MySQL has no partial index, so it cannot enforce a rule with a filter. A term that no index can express would be left out, and the index would then refuse rows that the job allows.
+    // MySQL has no partial index, so it cannot enforce a rule with a filter. A term that no index can express
+    // would be left out, and the index would then refuse rows that the job allows.
     let is_unique =
         anomaly == Anomaly::DuplicateInsert && bounds.is_empty() && (is_postgres || filters.is_empty());
     let Constraint { change, add, remove, error } = if is_unique {

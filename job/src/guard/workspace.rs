@@ -38,10 +38,8 @@ impl Originals {
         let home = from_variable("HOME");
         let home_directory = home.as_ref().map(|(_, canonical)| canonical.as_path());
         // A job file can be in a subdirectory of the project, as in `job = "cd .. && ./charge"`.
-        let looks_upwards = {
-            let calls = job.triggers().filter(|trigger| trigger.is_call()).map(|call| &call.path);
-            job.commands().chain(calls).any(|command| command.contains(".."))
-        };
+        let calls = job.triggers().filter(|trigger| trigger.is_call()).map(|call| &call.path);
+        let looks_upwards = job.commands().chain(calls).any(|command| command.contains(".."));
         let project = directory.ancestors().find(|ancestor| ancestor.join(".git").exists());
         let project = project.filter(|project| looks_upwards && Some(*project) != home_directory);
         let contents =

@@ -45,6 +45,7 @@ fn real_jobs_as_functions_get_the_verdicts_of_their_commands() {
         ("counter:add [1, 2]", "", 5, "fails even when it runs alone: TypeError"),
         ("counter:ad", "", 2, "has no attribute 'ad'"),
         ("counter:add", "--prepare counter:add --prepare other/counter.py:add", 2, "is taken by"),
+        ("counter:add", "--prepare other/counter.py:add --prepare counter:add", 2, "is taken by"),
         ("counter.cjs:add", "", 2, "exports no function add"),
         ("counter:add", "--setup counter:add_async", 2, "--setup: counter:add_async got TypeError"),
     ] {

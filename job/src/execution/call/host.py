@@ -13,28 +13,45 @@ import sys
 import threading
 import traceback
 from collections.abc import Awaitable, Callable
+from importlib.machinery import PathFinder
 from typing import Any
 
 KEY = os.environ["FENCEPOST_CALL_KEY"]
 # The event loop of async functions. It keeps running, because a pool belongs to the loop that opened it.
 loop: Any = None
+# The search path from before the directory of a file was added to it. It is empty until then.
+usual_path: list[str] = []
 
 
 @functools.cache
 def find(target: str) -> Callable[..., object]:
     source, _, name = target.rpartition(":")
-    module = import_file(source) if source.endswith(".py") else importlib.import_module(source)
+    module = import_file(source) if source.endswith(".py") else import_name(source)
     found: Callable[..., object] = operator.attrgetter(name)(module)
     return found
 
 
 def import_file(path: str) -> object:
     directory, name = os.path.split(os.path.abspath(path[:-3]))
+    usual_path[:] = usual_path or sys.path
     sys.path.insert(0, directory)
+    require_origin(name, path)
+    return sys.modules[name]
+
+
+def import_name(name: str) -> object:
+    # The directory of an earlier file may hide the module that this name means.
+    meant = PathFinder.find_spec(name.partition(".")[0], usual_path)
+    if meant and meant.origin:
+        require_origin(meant.name, meant.origin)
+    return importlib.import_module(name)
+
+
+def require_origin(name: str, path: str) -> None:
+    """Imports a module, and fails if Python has taken it from another file."""
     module = importlib.import_module(name)
     if os.path.realpath(getattr(module, "__file__", None) or "") != os.path.realpath(path):
-        raise ImportError(f"the name of {path} is taken by {module}. Write it with its package, as in jobs.{name}")
-    return module
+        raise ImportError(f"the name of {path} is taken by {module}. Name each with its package, as in jobs.{name}")
 
 
 def wait_for(result: Awaitable[object]) -> object:

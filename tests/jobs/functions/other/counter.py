@@ -2,4 +2,4 @@
 
 
 def add() -> None:
-    raise NotImplementedError
+    pass
